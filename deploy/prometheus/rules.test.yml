@@ -54,7 +54,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: 'The disk of a is 82% full. Add space, or shorten fileReservedTime.' }
+            exp_annotations: { summary: 'The disk of a is 82% full. Add space, or see ternmq doctor.' }
 
   - name: a NameServer loses the broker
     interval: 1m
@@ -401,3 +401,34 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, node_id: 'n' }
             exp_annotations: { summary: 'n has frequent elections. Check its network and its disks.' }
+  - interval: 1m
+    input_series:
+      - { series: 'ternmq_tier_failing{instance="a"}', values: '0x4 1x10' }
+    alert_rule_test:
+      - { alertname: TernMQTierFailing, eval_time: 6m, exp_alerts: [] }
+      - alertname: TernMQTierFailing
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: 'a' }
+            exp_annotations: { summary: 'a cannot use its bucket. Run ternmq doctor.' }
+  - interval: 1m
+    input_series:
+      - { series: 'ternmq_tier_upload_lag_seconds{instance="a"}', values: '100x6 400x8' }
+      - { series: 'ternmq_tier_upload_interval_seconds{instance="a"}', values: '100x15' }
+    alert_rule_test:
+      - { alertname: TernMQUploadLag, eval_time: 6m, exp_alerts: [] }
+      - alertname: TernMQUploadLag
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: 'a' }
+            exp_annotations: { summary: 'a is behind with its uploads. Run ternmq doctor.' }
+  - interval: 1m
+    input_series:
+      - { series: 'ternmq_tier_damaged_objects{instance="a"}', values: '0x6 1x8' }
+    alert_rule_test:
+      - { alertname: TernMQDamagedObjects, eval_time: 6m, exp_alerts: [] }
+      - alertname: TernMQDamagedObjects
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: 'a' }
+            exp_annotations: { summary: 'a has damaged or missing objects. Run ternmq tier verify.' }

@@ -26,7 +26,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full. Add space, or shorten fileReservedTime.'
+          summary: 'The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full. Add space, or see ternmq doctor.'
       - alert: TernMQNotRegistered
         expr: ternmq_namesrv_registered == 0
         for: 2m
@@ -202,3 +202,24 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.node_id }} has frequent elections. Check its network and its disks.'
+
+  - name: ternmq-tiered-storage
+    rules:
+      - alert: TernMQTierFailing
+        expr: ternmq_tier_failing == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot use its bucket. Run ternmq doctor.'
+      - alert: TernMQUploadLag
+        expr: ternmq_tier_upload_lag_seconds > 60 and ternmq_tier_upload_lag_seconds > 3 * ternmq_tier_upload_interval_seconds
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is behind with its uploads. Run ternmq doctor.'
+      - alert: TernMQDamagedObjects
+        expr: ternmq_tier_damaged_objects > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has damaged or missing objects. Run ternmq tier verify.'

@@ -1,5 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import { dynamic, integer, type Setting, secret, text, type ValuesOf, word } from '../base/setting.ts'
+import { UPLOAD_LAG_MS } from '../protocol/body/alerts.ts'
 import { IGNORED_FORM, IgnoredAlerts } from './ignored-alerts.ts'
 
 const DAY_MS = 86_400_000
@@ -35,6 +36,13 @@ export const alertSettings = {
   ),
   alertDiskPercent: dynamic(
     integer(80, { min: 0, max: 100, unit: '%' }, 'disk usage that causes an alert. 0: no limit'),
+  ),
+  alertUploadLagMs: dynamic(
+    integer(
+      UPLOAD_LAG_MS,
+      { min: 0, max: DAY_MS, unit: 'ms' },
+      'upload lag of tiered storage that causes an alert, at least three upload intervals. 0: no limit',
+    ),
   ),
   alertIgnore: dynamic(
     ignored('kinds of alerts, or kinds with a group, queue or replica, to leave out. *: all'),

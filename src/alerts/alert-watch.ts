@@ -113,8 +113,7 @@ export class AlertWatch {
     try {
       const { all, self } = summariesSeenBy({ ...addressOf(broker), status, failure: '' }, storeInfo(broker))
       const own = this.#bookOf(broker.ownAlerts)
-      for (const reading of ownReadings(self, config.alertDiskPercent, own.table.open))
-        own.take(reading, rules)
+      for (const reading of ownReadings(self, config, own.table.open)) own.take(reading, rules)
       Array.from(own.finish(rules))
       if (status.role === 'SLAVE') return
       const shared = this.#bookOf(broker.alerts)

@@ -6,12 +6,14 @@ import {
   machineProblems,
   replicationOf,
   storeProblems,
+  tierProblems,
 } from '../admin/reports/broker-problems.ts'
 import type { BrokerSummary } from '../admin/reports/broker-summaries.ts'
 import type { Problem } from '../admin/reports/problem.ts'
 import type { Alert, AlertKind } from '../protocol/body/alerts.ts'
 import { isMemberUp, type RaftStatus } from '../protocol/body/replication-status.ts'
 import type { Finding, Reading } from './alert-book.ts'
+import type { AlertSettings } from './alert-settings.ts'
 
 /** A disk is fine again when it is more than so many percentage points below its limit. */
 const DISK_MARGIN = 3
@@ -22,10 +24,21 @@ const REPLICA_KINDS = ['brokerDown', 'replicaBehind'] as const
  * The readings of this broker itself, whatever its role is.
  * @param open its own alerts. They keep their subject if the broker starts with another address
  */
-export function ownReadings(self: BrokerSummary, diskLimit: number, open: readonly Alert[]): Reading[] {
+export function ownReadings(
+  self: BrokerSummary,
+  {
+    alertDiskPercent: diskLimit,
+    alertUploadLagMs,
+  }: Pick<AlertSettings, 'alertDiskPercent' | 'alertUploadLagMs'>,
+  open: readonly Alert[],
+): Reading[] {
   const subjectFor = (kind: AlertKind): string =>
     open.find((alert) => alert.kind === kind)?.subject ?? subjectOf(self)
-  const problems = storeProblems(self, diskLimit - DISK_MARGIN)
+  const problems = [
+    ...storeProblems(self, diskLimit - DISK_MARGIN),
+    ...machineProblems(self),
+    ...tierProblems(self, alertUploadLagMs),
+  ]
   const refusal = problems.find(({ kind }) => kind === 'refusesMessages')
   const disk = problems.find(({ kind }) => kind === 'disk')
   const { brokerName, raft } = self.group
@@ -37,10 +50,12 @@ export function ownReadings(self: BrokerSummary, diskLimit: number, open: readon
       state: refusal ? findingOf(refusal) : 'fine',
     },
     { kind: 'disk', subject: subjectFor('disk'), state: diskState(disk, diskLimit) },
-    ...(['damage', 'slowDisk', 'wrongClock'] as const).map((kind): Reading => {
-      const problem = [...problems, ...machineProblems(self)].find((each) => each.kind === kind)
-      return { kind, subject: subjectFor(kind), state: problem ? findingOf(problem) : 'fine' }
-    }),
+    ...(['damage', 'slowDisk', 'wrongClock', 'tieredStorage', 'damagedObjects'] as const).map(
+      (kind): Reading => {
+        const problem = problems.find((each) => each.kind === kind)
+        return { kind, subject: subjectFor(kind), state: problem ? findingOf(problem) : 'fine' }
+      },
+    ),
   ]
 }
 

@@ -16,6 +16,8 @@ import { groupReadings } from './group-readings.ts'
 
 const broker = { cluster: 'shop', brokerName: 'a', brokerId: 0, address: 'master:1' }
 
+const OWN_LIMITS = { alertDiskPercent: 80, alertUploadLagMs: 60_000 }
+
 /** The readings that are not fine. */
 function shown(readings: readonly Reading[]): string[] {
   return readings.flatMap(({ kind, state, subject }) => {
@@ -78,7 +80,7 @@ describe('the readings of a broker', () => {
 
   it('have a margin below the limit of the disk, and keep the subject of an open alert', () => {
     const read = (commitLogDiskRatio: string, open: Alert[] = []): string[] =>
-      shown(ownReadings(seen({}, { commitLogDiskRatio }).self, 80, open))
+      shown(ownReadings(seen({}, { commitLogDiskRatio }).self, OWN_LIMITS, open))
     assert.deepEqual(
       ['0.8', '0.77', '0.76'].flatMap((ratio) => read(ratio)),
       ['disk master:1 80 80 percent', 'disk master:1 ?'],
@@ -88,9 +90,24 @@ describe('the readings of a broker', () => {
     ])
   })
 
+  it('have a late, failing or damaged bucket, but not a disk that is filled on purpose', () => {
+    const tier = { tierUrl: 's3://b/a', tierIsOn: 'true', tierIntervalMs: '10000', tierDiskPercent: '85' }
+    const kinds = (info: Record<string, string>, alertUploadLagMs = 60_000): string =>
+      shown(ownReadings(seen({}, { ...tier, ...info }).self, { ...OWN_LIMITS, alertUploadLagMs }, []))
+        .map((text) => text.split(' ')[0])
+        .join()
+    assert.equal(kinds({ tierLagMs: '59999', commitLogDiskRatio: '0.85' }), '')
+    assert.equal(kinds({ tierLagMs: '60000', commitLogDiskRatio: '0.86' }), 'disk,tieredStorage')
+    assert.equal(kinds({ tierLagMs: '60000' }, 0), '')
+    assert.equal(kinds({ tierLagMs: '29999' }, 1), '')
+    assert.equal(kinds({ tierLagMs: '30000' }, 1), 'tieredStorage')
+    assert.equal(kinds({ tierProblem: 'denied', commitLogDiskRatio: '0.85' }, 0), 'disk,tieredStorage')
+    assert.equal(kinds({ tierDamagedObjects: '1' }), 'damagedObjects')
+  })
+
   it('have a store that refuses messages, also at a slave', () => {
     const { self } = seen({ role: 'SLAVE' }, { messagesRefused: 'the disk is full' })
-    assert.deepEqual(shown(ownReadings(self, 80, [])), ['refusesMessages master:1'])
+    assert.deepEqual(shown(ownReadings(self, OWN_LIMITS, [])), ['refusesMessages master:1'])
   })
 
   it('tell slaves that are behind from those that are down', () => {
@@ -131,7 +148,7 @@ describe('the readings of a broker', () => {
     const counts = { term: 1, voterCount: 5, reachableCount: 2, electionCount: 0, recentElectionCount: 0 }
     const read = (name: string): string[] => {
       const raft = { ...counts, group: 'a', name, leader: '', members }
-      return shown(ownReadings(seen({ role: 'SLAVE', raft }).self, 80, []))
+      return shown(ownReadings(seen({ role: 'SLAVE', raft }).self, OWN_LIMITS, []))
     }
     assert.deepEqual([read('n1'), read('n2')], [['noMaster a'], ['noMaster a ?']])
   })

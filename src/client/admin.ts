@@ -29,11 +29,12 @@ const TIMEOUT_MS = 5000
 /** A group can have offsets in a hundred thousand queues, which the broker reads in slices. */
 const PROGRESS_TIMEOUT_MS = 15_000
 
-/** Requests with that timeout. For a test alert, the broker waits 10 s for its webhook. */
+/** Requests with that timeout. The broker waits 10 s for its webhook or its bucket. */
 const SLOW_CODES: readonly number[] = [
   RequestCode.TERN_IMPORT_DEVICES,
   RequestCode.GET_CONSUME_STATS,
   RequestCode.TERN_TEST_ALERT,
+  RequestCode.TERN_CHECK_TIER,
   RequestCode.TERN_PLAN_OPERATION,
   RequestCode.TERN_START_OPERATION,
 ]

@@ -7,6 +7,7 @@ import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../broker/offsets/stored-time.ts'
 import { queueCensus } from '../broker/reports/queue-census.ts'
 import { type Backlogs, backlogCensus } from '../broker/reports/session-census.ts'
+import type { TierStatus } from '../broker/tier/tier-status.ts'
 import type { ConsumeType } from '../protocol/body/heartbeat-data.ts'
 import type { QueueReport } from '../protocol/body/host-reports.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
@@ -27,11 +28,13 @@ import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 import { sessionMetrics } from './session-metrics.ts'
 import { type Sizes, sizeMetrics, sizesOf } from './size-metrics.ts'
+import { tierMetrics } from './tier-metrics.ts'
 
 /** One reading of all metrics. Shares what several metrics need. */
 export class Scrape {
   readonly broker: Broker
   readonly replication: ReplicationStatus | undefined
+  readonly tier: TierStatus | undefined
   #lags: Promise<readonly Lag[]> | undefined
   #backlogs: Promise<Backlogs> | undefined
   #queues: Promise<QueueReport> | undefined
@@ -39,6 +42,7 @@ export class Scrape {
 
   constructor(broker: Broker) {
     this.broker = broker
+    this.tier = broker.tiering?.status()
     this.replication = broker.replication?.status()
   }
 
@@ -222,7 +226,8 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     ['action'],
     ({ broker: { store } }) => {
       const { cleanForciblyRatio, isCleanForciblyEnabled, warningRatio } = store.settings.retention
-      const early = isCleanForciblyEnabled ? one(cleanForciblyRatio, { action: 'delete' }) : []
+      const early =
+        isCleanForciblyEnabled && !store.tier?.isOn ? one(cleanForciblyRatio, { action: 'delete' }) : []
       return [...early, ...one(warningRatio, { action: 'refuse' })]
     },
   ),
@@ -395,6 +400,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     one(Number(isMaster)),
   ),
   ...sizeMetrics,
+  ...tierMetrics,
   ...queueMetrics,
   ...sessionMetrics,
   ...replicationMetrics,

@@ -2,7 +2,7 @@ import { messageOf } from '../base/errors.ts'
 import { distinct, gauge, type Metric, one, type Samples } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
 import { shownRetention } from '../broker/retention/retention-rule.ts'
-import type { Size, StoreSize } from '../broker/retention/topic-sizes.ts'
+import { localBytesOf, type Size, type StoreSize } from '../broker/retention/topic-sizes.ts'
 import type { Retention } from '../protocol/body/topic-retention.ts'
 
 /** After this time a scrape takes the sizes of the one before. The measurement continues. */
@@ -48,6 +48,17 @@ export const sizeMetrics: readonly Metric<Source>[] = [
     'Bytes of deleted messages that are not free yet',
     ({ deadBytes }) => deadBytes,
   ),
+  ifTiered(
+    ofStore('ternmq_store_remote_bytes', 'Bytes of the messages that only the bucket has', 'remoteBytes'),
+  ),
+  ifTiered(ofTopics('ternmq_topic_local_bytes', 'Bytes of the messages on the disk', localBytesOf)),
+  ifTiered(
+    ofTopics(
+      'ternmq_topic_remote_bytes',
+      'Bytes of the messages that only the bucket has',
+      ({ remoteBytes }) => remoteBytes,
+    ),
+  ),
   ofTopics('ternmq_topic_retention_seconds', 'Time for which messages are kept, or -1', (_, { ms }) =>
     ms < 0 ? -1 : ms / 1000,
   ),
@@ -57,6 +68,10 @@ export const sizeMetrics: readonly Metric<Source>[] = [
     (_, { bytes }) => bytes ?? -1,
   ),
 ]
+
+function ifTiered(metric: Metric<Source>): Metric<Source> {
+  return { ...metric, samples: (source) => (source.broker.tiering ? metric.samples(source) : []) }
+}
 
 function ofStore(name: string, help: string, field: keyof Size): Metric<Source> {
   return gauge(name, help, [], async ({ sizes }) => {

@@ -200,6 +200,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
       problem: this.problem ?? this.#publisher?.sweeper.problem,
       lagBytes: role.isSlave ? 0 : Math.max(store.confirmedEnd - (archiveEnd || store.log.minOffset), 0),
       lagMs: role.isSlave ? 0 : Math.round(host.clock.monoMs() - (this.#savedMs ?? this.#ledSinceMs)),
+      intervalMs: this.#parts.settings.intervalMs,
       historyBytes: history.reduce((sum, { bytes }) => sum + bytes, 0),
       archiveBytes: this.#own?.manifest.snapshot?.log.pieces.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
       faults: history.flatMap(({ object = '' }) => {
@@ -212,10 +213,11 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     }
   }
 
-  async probe(): Promise<string | undefined> {
+  async probe(isReadOnly = false): Promise<string | undefined> {
     try {
       await lastNumberIn(this.#bucket, this.#own?.manifest.number)
-      if (this.#publisher) await probeBucket(this.#bucket, this.#random, this.#parts.settings.isSingleWriter)
+      if (this.#publisher && !isReadOnly)
+        await probeBucket(this.#bucket, this.#random, this.#parts.settings.isSingleWriter)
       return undefined
     } catch (error) {
       return messageOf(error)

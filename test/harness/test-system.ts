@@ -40,6 +40,8 @@ export interface TestSystemOptions {
   readonly moreProtocols?: readonly Protocol[]
   /** Clock of the brokers. Default: that of this machine. */
   readonly clock?: Clock
+  /** Default: real buckets. */
+  readonly openBucket?: Host['openBucket']
   /** Settings of the broker, by name. */
   readonly settings?: Readonly<Record<string, string>>
 }
@@ -73,12 +75,24 @@ export class TestSystem {
   private constructor(
     disk: Disk,
     settings: Readonly<Record<string, string>>,
-    { clock, moreProtocols }: { clock: Clock; moreProtocols: readonly Protocol[] },
+    {
+      clock,
+      moreProtocols,
+      openBucket,
+    }: { clock: Clock; openBucket: Host['openBucket']; moreProtocols: readonly Protocol[] },
   ) {
     this.#moreProtocols = moreProtocols
     const { log } = this
     const net = new RealNet(log)
-    this.#host = { clock, disk, log, net, random: new RealRandom(), memoryBytes: 8 * 1024 ** 3 }
+    this.#host = {
+      clock,
+      disk,
+      log,
+      net,
+      random: new RealRandom(),
+      memoryBytes: 8 * 1024 ** 3,
+      ...(openBucket && { openBucket }),
+    }
     this.#settings = settings
   }
 
@@ -88,7 +102,13 @@ export class TestSystem {
    */
   static async start(
     t: TestContext,
-    { clock = new RealClock(), moreProtocols = [], onDisk = false, settings = {} }: TestSystemOptions = {},
+    {
+      clock = new RealClock(),
+      moreProtocols = [],
+      onDisk = false,
+      openBucket,
+      settings = {},
+    }: TestSystemOptions = {},
   ): Promise<TestSystem> {
     const dir = onDisk ? mkdtempSync(join(tmpdir(), 'ternmq-e2e-')) : '/store'
     const disk = onDisk ? new RealDisk() : new MemoryDisk({ clock: new RealClock() })
@@ -102,7 +122,7 @@ export class TestSystem {
         maxIndexNum: '4000',
         ...settings,
       },
-      { clock, moreProtocols },
+      { clock, moreProtocols, openBucket },
     )
     t.after(async () => {
       await Promise.all(system.clients.map((client) => client.close({ drainMs: 1000 })))

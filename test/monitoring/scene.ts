@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import type { Client } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
@@ -30,7 +31,7 @@ export interface SceneBroker {
 }
 
 /**
- * One cluster: the shards broker-a-0 and broker-a-1, broker-m with a slave, and the Raft group broker-r.
+ * One cluster: the shards broker-a-0 and broker-a-1 with a bucket, broker-m with a slave, and the Raft group broker-r.
  * - `orders` has 8 queues, 2 on each broker, with 10 messages each.
  * - `billing` is connected and has read all. One message has failed twice, and is a dead letter.
  * - `reports` has read 4 messages of each queue.
@@ -57,12 +58,15 @@ export async function startScene(
 ): Promise<Scene> {
   const file = join(dir, 'broker.conf')
   writeFileSync(file, COMMON_CONF)
+  const bucket = join(dir, 'bucket')
+  mkdirSync(bucket)
   const args = ['-c', file]
   const nameServer = await BrokerProcess.create(ending, {
     args,
     ports: await freePorts({ brokerCount: 2 }),
     settings: {
       shards: 2,
+      tieredStoreUrl: pathToFileURL(bucket).href,
       httpPort: 0,
       metricsExporterType: 'OTLP_GRPC',
       metricsGrpcExporterTarget: collectors.grpc,

@@ -23,6 +23,12 @@ export interface BrokerRow {
   readonly diskFreeBytes: Maybe<number>
   readonly startedMs: Maybe<number>
   readonly connections: Maybe<number>
+  readonly tierUrl?: Maybe<string>
+  readonly tierRole?: Maybe<string>
+  readonly tierProblem?: Maybe<string>
+  readonly tierLagSeconds?: Maybe<number>
+  readonly tierLagBytes?: Maybe<number>
+  readonly tierBytes?: Maybe<number>
 }
 
 /** `topic summary`. Of `topic list`, only the name is known. */
@@ -35,6 +41,8 @@ export interface TopicRow {
   readonly perm?: Maybe<string>
   readonly messages?: Maybe<number>
   readonly sizeBytes?: Maybe<number>
+  readonly localBytes?: Maybe<number>
+  readonly remoteBytes?: Maybe<number>
   /** In English. The other fields about it are unknown if the brokers differ. */
   readonly retention?: Maybe<string>
   readonly retentionMs?: Maybe<number>

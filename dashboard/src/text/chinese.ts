@@ -5,6 +5,8 @@ export const chinese = {
   'A group can use only as many consumers as its topic has queues. This moves the unread messages to a topic with more queues. Stop the consumers first.':
     '消费组能同时使用的消费者数量不超过主题的队列数。此操作把未消费的消息转移到队列更多的主题。请先停止消费者。',
   'A replica of {broker} ({address}) has a damaged store.': '{broker} 的副本（{address}）的存储已损坏。',
+  'A replica of {broker} ({address}) has a problem with tiered storage.':
+    '{broker} 的副本（{address}）的分层存储有问题。',
   'A replica of {broker} ({address}) has a slow disk.': '{broker} 的副本（{address}）磁盘过慢。',
   'A replica of {broker} ({address}) has a wrong clock.': '{broker} 的副本（{address}）时钟不准。',
   'A replica of {broker} ({address}) is {bytes} behind.': '{broker} 的副本（{address}）落后 {bytes}。',
@@ -67,6 +69,7 @@ export const chinese = {
   'Brokers up': '在线 Broker',
   'Browsing consumes nothing. Messages that consumers hold are not listed.':
     '浏览不会消费消息。消费者尚未确认的消息不在列表中。',
+  Bucket: '存储桶',
   'By id': '按 ID',
   'Broker {broker} lacks changes of the catalogue.': 'Broker {broker} 尚未应用目录的部分变更。',
   'By key': '按 Key',
@@ -319,6 +322,8 @@ export const chinese = {
   Attempts: '尝试次数',
   'Not acknowledged': '未确认',
   'Not in sync': '未同步',
+  'On disk': '本地磁盘',
+  'Only in the bucket': '仅在存储桶',
   'Only messages with a message group, a sharding key or a Kafka key keep their order.':
     '只有带消息组、分区键或 Kafka Key 的消息保持顺序。',
   Retention: '保留策略',
@@ -336,6 +341,7 @@ export const chinese = {
   'Tree of retained messages': '保留消息树',
   'What you change here is saved on all brokers that run.': '此处的更改会保存到所有运行中的 Broker。',
   'Not redriven': '未重投',
+  'Not uploaded': '未上传',
   'Nothing is changed yet. Dead letters to send: {count}. Skipped, as they were redriven before: {skipped}.':
     '尚未做任何更改。将重投 {count} 条死信，跳过此前已重投的 {skipped} 条。',
   'Nothing is changed yet. Messages to consume again: {again}. Messages to skip: {skipped}.':
@@ -481,6 +487,7 @@ export const chinese = {
     'Broker 会再次向 {group} 的生产者回查是否提交此消息。',
   'The broker cannot tell whether the group has consumed it.': 'Broker 无法判断此消费组是否已消费该消息。',
   'The broker has responded with {status}. Message id:': 'Broker 返回 {status}。消息 ID：',
+  'The bucket of {broker} has damaged or missing objects.': '{broker} 的存储桶中有对象损坏或丢失。',
   'The change applies at once, and stays after a restart.': '更改立即生效，重启后仍然保留。',
   'The dashboard is read-only.': '控制台处于只读模式。',
   'The disk of {broker} is {count} % full.': '{broker} 的磁盘已使用 {count} %。',
@@ -536,6 +543,7 @@ export const chinese = {
   'This user is not the same on all brokers. Save without a change to give all of them this type and state.':
     '该用户在各 Broker 上不一致。不做更改直接保存，会把此类型和状态应用到所有 Broker。',
   Time: '时间',
+  'Tiered storage': '分层存储',
   'Time zone': '时区',
   'Time zone: {zone}': '时区：{zone}',
   Timer: '定时消息',
@@ -557,6 +565,7 @@ export const chinese = {
   Unreachable: '无法连接',
   Until: '结束时间',
   Up: '在线',
+  'Upload lag': '上传延迟',
   'Use a user of the broker. You are logged out after {time} without activity.':
     '请使用 Broker 的用户登录。闲置 {time}后会自动退出。',
   'Use dark colours': '切换为深色',
@@ -594,6 +603,7 @@ export const chinese = {
   '{count} of {total}': '{count} / {total}',
   '{count} s': '{count} 秒',
   '{count} times': '{count} 次',
+  '{size} on disk': '本地磁盘 {size}',
   '{size}/queue': '{size}/队列',
   '{destination} no longer gets these messages from {exchange}.':
     '{destination} 将不再从 {exchange} 收到这些消息。',

@@ -23,7 +23,7 @@ interface AgedBacklog extends Backlog {
   /** Ages of the oldest and the newest unread message. */
   readonly oldestMs: number
   readonly newestMs: number
-  /** Undefined if fileReservedTime applies. */
+  /** Undefined if the broker's time applies. */
   readonly retentionMs: number | undefined
 }
 
@@ -43,13 +43,14 @@ export async function checkBacklogs(
       `grows, and no consumer is connected: ${counted(lag, 'unread message')} of ${topic} on ${broker.brokerName}, the newest from ${spanText(newestMs)} ago`,
       `start its consumers. If the group is no longer needed, run ${ternmq('group', 'delete', group, '--offsets')}`,
     )
-  const reservedMs = Number(broker.config.get('fileReservedTime')) * HOUR_MS
+  const setting = broker.tier?.isOn ? 'tieredStoreFileReservedTime' : 'fileReservedTime'
+  const reservedMs = broker.tier?.keptMs ?? Number(broker.config.get('fileReservedTime')) * HOUR_MS
   for (const { group, lag, oldestMs, retentionMs, topic } of backlogs) {
     const keptMs = retentionMs ?? reservedMs
     if (!(oldestMs >= keptMs * EXPIRING_SHARE)) continue
     const longer =
       retentionMs === undefined
-        ? 'ternmq broker set fileReservedTime HOURS'
+        ? `ternmq broker set ${setting} HOURS`
         : ternmq('topic', 'create', topic, '--retention', 'TIME')
     const when = oldestMs < keptMs ? `in ${spanText(keptMs - oldestMs)}` : 'now'
     report(

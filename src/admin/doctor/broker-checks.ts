@@ -1,8 +1,10 @@
 import { differenceText } from '../../base/group-clock.ts'
 import type { Clock } from '../../base/host.ts'
+import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { DISK_PERCENT } from '../cluster/runtime-info.ts'
+import { isPlannedUsage } from '../cluster/tier-health.ts'
 import { localText } from '../output/rows.ts'
 import type { Report } from './report.ts'
 
@@ -164,11 +166,17 @@ const KEEP_LESS =
 
 const FILLING = `. Warning: above diskSpaceCleanForciblyRatio the broker deletes unexpired messages. Free disk space, or ${KEEP_LESS}`
 
+const MOVE_MORE = 'see the rows about its tiered storage and its local space'
+
+const FILLING_TIERED = `. Warning: the broker deletes nothing early, and refuses messages when the disk is full. Free disk space, or ${MOVE_MORE}`
+
 /**
  * Checks disk usage. If the log and the rest of the store are on different disks, a full one is
  * enough to refuse messages.
  */
 function checkDisks(brokerName: string, info: Info, report: Report): void {
+  const tier = tierInfoOf(info)
+  const [filling, remedy] = tier?.isOn ? [FILLING_TIERED, MOVE_MORE] : [FILLING, KEEP_LESS]
   for (const ratioName of ['commitLogDiskRatio', 'consumeQueueDiskRatio']) {
     const prefix = `${ratioName}_`
     const dirs = [...info.keys()].filter((name) => name.startsWith(prefix))
@@ -180,12 +188,12 @@ function checkDisks(brokerName: string, info: Info, report: Report): void {
       return dirs.length === 1 ? dir : `${dir} ${percentOf(name)} %`
     })
     const isFull = percent >= DISK_PERCENT.critical
-    const warning = percent >= DISK_PERCENT.warn && !isFull ? FILLING : ''
+    const warning = percent >= DISK_PERCENT.warn && !isFull && !isPlannedUsage(tier, percent) ? filling : ''
     report(
       `disk of ${brokerName}`,
       `${percent} % in use${each.length === 0 ? '' : `: ${each.join(', ')}`}${warning}`,
       isFull
-        ? `free disk space, or ${KEEP_LESS}. Above diskSpaceWarningLevelRatio the broker refuses messages`
+        ? `free disk space, or ${remedy}. Above diskSpaceWarningLevelRatio the broker refuses messages`
         : '',
     )
   }

@@ -1,11 +1,13 @@
 import { pushAll } from '../../base/lists.ts'
 import type { ConsumeStats } from '../../protocol/body/consume-stats.ts'
 import type { ConsumerConnection } from '../../protocol/body/consumer-connection.ts'
+import { type TierInfo, tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { progressPagesAt } from '../groups/broker-progress.ts'
 import { consumersIfAny } from '../groups/group-progress.ts'
 
@@ -21,6 +23,7 @@ export interface Backlog {
 /** The consumer groups of a broker, without its system groups. */
 export interface BrokerGroups extends BrokerAddress {
   readonly config: ReadonlyMap<string, string>
+  readonly tier: TierInfo | undefined
   readonly names: readonly string[]
   /** Members by group, for groups that have some. */
   readonly consumers: ReadonlyMap<string, ConsumerConnection>
@@ -37,7 +40,8 @@ export async function groupsAt(cluster: Cluster, broker: BrokerAddress): Promise
     return consumers ? [[name, consumers] as const] : []
   })
   const config = parseJavaProperties(body.toString())
-  return { ...broker, config, names, backlogs, consumers: new Map(found.flat()) }
+  const tier = config.get('tieredStoreUrl') ? tierInfoOf(await runtimeInfo(cluster, address)) : undefined
+  return { ...broker, config, tier, names, backlogs, consumers: new Map(found.flat()) }
 }
 
 /** @throws ClientError */

@@ -1,19 +1,26 @@
 import { sizeText } from '../../base/written/amounts.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { retentionText } from '../output/retention-text.ts'
 import { topicSizesAt } from '../reports/broker-reports.ts'
+import type { InformedBroker } from './port-checks.ts'
 import type { Report } from './report.ts'
 
 /** Names the largest topics that a full disk leaves, and settings that still have the effect of an older release. */
-export async function checkRetention(cluster: Cluster, master: BrokerAddress, report: Report): Promise<void> {
+export async function checkRetention(
+  cluster: Cluster,
+  master: InformedBroker,
+  report: Report,
+): Promise<void> {
   const topics = await topicSizesAt(cluster, master)
   const own = topics
     .sort((one, other) => (other.sizeBytes ?? 0) - (one.sizeBytes ?? 0))
     .flatMap(({ retention, sizeBytes = 0, topic }) =>
       retention?.isOwn ? `${topic} ${sizeText(sizeBytes)} (${retentionText(retention)})` : [],
     )
-  if (own.length > 0)
+  // with a bucket, that is true of all topics
+  if (own.length > 0 && !tierInfoOf(master.info)?.isOn)
     report(
       `retention on ${master.brokerName}`,
       `a full disk deletes nothing of these topics: ${firstFew(own).join(', ')}`,

@@ -1,6 +1,7 @@
 import { differenceText } from '../../base/group-clock.ts'
 import { PERMISSION_INFO } from '../../protocol/body/cluster-info.ts'
 import { hasSlowDisk } from '../../protocol/body/replication-status.ts'
+import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { isReadable, isWritable, PERMISSION_DEFAULT } from '../../protocol/model/permission.ts'
@@ -10,6 +11,7 @@ import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { DISK_PERCENT, diskPercentOf } from '../cluster/runtime-info.ts'
+import { damagedObjectsText, isPlannedUsage, isUploadLate, uploadLagText } from '../cluster/tier-health.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import type { ReplicationGroup } from '../replication/replication-groups.ts'
@@ -30,6 +32,7 @@ export async function brokerProblems(survey: Survey, brokers: readonly BrokerSum
     ...brokers.flatMap((broker) => downProblems(broker, led.has(broker.group))),
     ...brokers.filter(({ group }) => led.has(group)).flatMap(copyProblems),
     ...brokers.flatMap((broker) => storeProblems(broker, DISK_PERCENT.warn)),
+    ...brokers.flatMap((broker) => tierProblems(broker)),
     ...brokers.flatMap(machineProblems),
     ...brokers.flatMap(permissionProblems),
   ]
@@ -89,7 +92,7 @@ export function storeProblems(summary: BrokerSummary, warnPercent: number): Prob
       ...about,
       finding: `${nameOf(summary)} has a damaged store: ${damage}.`,
     })
-  if (percent >= warnPercent) {
+  if (percent >= warnPercent && !isPlannedUsage(tierInfoOf(info), percent)) {
     const severity = percent >= DISK_PERCENT.critical ? 'critical' : 'warning'
     const finding = `${nameOf(summary)} uses ${percent} % of its disk.`
     problems.push({ severity, kind: 'disk', ...about, count: percent, finding })
@@ -106,6 +109,36 @@ function damageOf(info: ReadonlyMap<string, string>): string | undefined {
   const lostTopics = info.get('segmentLostTopics')
   if (lostTopics !== undefined) return `consumers skip damaged messages of ${lostTopics} in its segments`
   return failure && `the scrubber has failed: ${failure}`
+}
+
+/** @param lagLimitMs see `isUploadLate` */
+export function tierProblems(summary: BrokerSummary, lagLimitMs?: number): Problem[] {
+  const { address, group, info } = summary
+  const tier = tierInfoOf(info)
+  if (!tier) return []
+  const about = { broker: group.brokerName, address, command: ternmq('doctor') }
+  const problems: Problem[] = []
+  if (tier.problem !== undefined || isUploadLate(tier, lagLimitMs)) {
+    const state =
+      tier.problem === undefined ? `has ${uploadLagText(tier)}` : `cannot use its bucket: ${tier.problem}`
+    problems.push({
+      ...about,
+      severity: 'warning',
+      kind: 'tieredStorage',
+      finding: `${nameOf(summary)} ${state}.`,
+    })
+  }
+  if (tier.damagedObjects > 0) {
+    const finding = `${nameOf(summary)} has ${damagedObjectsText(tier)}.`
+    problems.push({
+      ...about,
+      severity: 'critical',
+      kind: 'damagedObjects',
+      count: tier.damagedObjects,
+      finding,
+    })
+  }
+  return problems
 }
 
 /** A slow disk and a wrong clock, which only a comparison with other replicas shows. */

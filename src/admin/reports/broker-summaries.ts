@@ -2,12 +2,14 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import { RELEASE_0_2 } from '../../base/release.ts'
 import { releaseText } from '../../protocol/body/client-kind.ts'
 import { CLIENTS_INFO, TERNMQ_VERSION_INFO } from '../../protocol/body/cluster-info.ts'
+import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import { GRPC_ADDRESS_INFO, GRPC_OFF_INFO } from '../../protocol/model/port-facts.ts'
 import { type BrokerAddress, type BrokerChoice, isForbidden } from '../cluster/cluster.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { diskPercentOf, extendedInfo } from '../cluster/runtime-info.ts'
+import { damagedObjectsText, isUploadLate, uploadLagText } from '../cluster/tier-health.ts'
 import { timeCells } from '../output/rows.ts'
 import {
   groupSeenBy,
@@ -146,6 +148,7 @@ export function brokerRow({ clock }: Survey, broker: BrokerSummary): Row {
     ...{ cluster: group.cluster, broker: group.brokerName, id, member, address, role, isUp },
     problem: partsOfProblem(problem).reason || (isUp ? undefined : 'is down'),
     ...(info && infoCells(info, broker)),
+    ...tierCells(info),
     ...timeCells('started', Number(info?.get('bootTimestamp') ?? 0), clock),
   }
 }
@@ -172,6 +175,22 @@ function infoCells(info: ReadonlyMap<string, string>, { atMs, isMaster }: Broker
     diskPercent: diskPercentOf(info),
     diskFreeBytes: freeBytesOf(info.get('commitLogDirCapacity')),
     connections: isTernmq ? (sumOf(clients.map(([, count]) => Number(count))) ?? 0) : undefined,
+  }
+}
+
+function tierCells(info: Contact['info']): Row {
+  const tier = tierInfoOf(info)
+  if (!tier) return {}
+  const damage = tier.damagedObjects > 0 ? damagedObjectsText(tier) : undefined
+  return {
+    tierUrl: tier.url,
+    tierRole: tier.role,
+    tierProblem: tier.problem ?? (isUploadLate(tier) ? uploadLagText(tier) : damage),
+    ...(tier.role !== 'replica' && {
+      tierLagSeconds: Math.round(tier.lagMs / 1000),
+      tierLagBytes: tier.lagBytes,
+    }),
+    tierBytes: tier.historyBytes + tier.archiveBytes,
   }
 }
 

@@ -20,6 +20,8 @@ export const problemKinds = [
   'slowMember',
   'replicaBehind',
   'damage',
+  'damagedObjects',
+  'tieredStorage',
   'lostMessages',
   'recoveredMessages',
   'slowDisk',

@@ -7,9 +7,13 @@ import { topicSizesAt } from './broker-reports.ts'
 import { byName, type Placed, sumOf } from './merge.ts'
 import type { Scope, Survey } from './survey.ts'
 
+const text = (bytes: Value): string => sizeText(Number(bytes))
+
 /** How tables show `storageCells`. */
 export const STORAGE_SHOWN = {
-  sizeBytes: { heading: 'size', text: (bytes: Value): string => sizeText(Number(bytes)) },
+  sizeBytes: { heading: 'size', text },
+  localBytes: { heading: 'local', text },
+  remoteBytes: { heading: 'remote', text },
 }
 
 /** Size and retention of a topic on all its brokers. The limits are left out if the brokers differ. */
@@ -17,8 +21,12 @@ export function storageCells(parts: readonly Placed<TopicReport>[]): Row {
   const retentions = parts.flatMap(({ report }) => report.retention ?? [])
   const texts = new Set(parts.flatMap(({ report }) => markedRetention(report) ?? []))
   const common = texts.size === 1 ? retentions[0] : undefined
+  const sizeBytes = sumOf(parts.map(({ report }) => report.sizeBytes))
+  const remoteBytes = sumOf(parts.flatMap(({ report }) => report.remoteBytes ?? []))
   return {
-    sizeBytes: sumOf(parts.map(({ report }) => report.sizeBytes)),
+    sizeBytes,
+    ...(sizeBytes !== undefined &&
+      remoteBytes !== undefined && { localBytes: sizeBytes - remoteBytes, remoteBytes }),
     deadBytes: sumOf(parts.map(({ report }) => report.deadBytes)),
     retention: [...texts].join('; ') || undefined,
     retentionMs: common?.ms,
@@ -47,7 +55,7 @@ export async function storageRows(
 ): Promise<Row[]> {
   const [report] = await topicSizesAt(cluster, broker, topic)
   if (!report?.retention) return []
-  const { deadBytes, retention, sizeBytes = 0, unadopted } = report
+  const { deadBytes, remoteBytes, retention, sizeBytes = 0, unadopted } = report
   const note = `${unadopted}: no full effect until set again, or until ternmq cluster upgrade`
   return [
     { setting: 'retention', value: retentionText(retention), ...(unadopted !== undefined && { note }) },
@@ -55,5 +63,11 @@ export async function storageRows(
       setting: 'size',
       value: `${sizeText(sizeBytes)}${deadBytes ? `, and ${sizeText(deadBytes)} to be freed` : ''}`,
     },
+    ...(remoteBytes === undefined
+      ? []
+      : [
+          { setting: 'local size', value: sizeText(sizeBytes - remoteBytes) },
+          { setting: 'remote size', value: sizeText(remoteBytes) },
+        ]),
   ]
 }

@@ -26,6 +26,7 @@ import { checkRetention } from '../doctor/retention-checks.ts'
 import { checkRoundTrips } from '../doctor/round-trip.ts'
 import { checkSessions } from '../doctor/session-checks.ts'
 import { checkStaticTopics } from '../doctor/static-checks.ts'
+import { checkTiers } from '../doctor/tier-checks.ts'
 import { checkUsers } from '../doctor/user-checks.ts'
 import { flag, text } from '../option.ts'
 import { reportOf } from '../replication/replication-report.ts'
@@ -102,6 +103,7 @@ async function checkCluster(
     if ((await checkListed(context, broker, { all, known, informed }, report)) && isMaster(broker))
       masters.push(broker)
   checkPortCoverage(context, informed, report)
+  await checkTiers(cluster, { informed, isReadOnly }, report)
   try {
     await checkReplication(cluster, { all, clock }, report)
     await checkNames(cluster, known, report)
@@ -159,7 +161,7 @@ async function checkListed(
     await checkRefusedTopics(context, { ...broker, info }, report)
     if (!isMaster(broker)) return true
     await checkKafkaTransactions(cluster, broker, report)
-    await checkRetention(cluster, broker, report)
+    await checkRetention(cluster, { ...broker, info }, report)
     await checkQueues(cluster, broker, report)
     await checkSessions(cluster, broker, report)
     return true

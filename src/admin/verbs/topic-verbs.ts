@@ -295,7 +295,9 @@ const list = verb('topic', 'list', {
     if (topics.length === 0 && name !== undefined) await cluster.chosen({ cluster: name })
     const storage = sizes ? await storageOfAll(new Survey(context), { cluster: name }) : undefined
     const rowOf = (topic: string): Row => ({ topic, ...storage?.get(topic) })
-    const columns = sizes ? ['topic', 'sizeBytes', 'retention'] : ['topic']
+    const isTiered = topics.some((topic) => storage?.get(topic)?.remoteBytes !== undefined)
+    const places = isTiered ? ['localBytes', 'remoteBytes'] : []
+    const columns = sizes ? ['topic', 'sizeBytes', ...places, 'retention'] : ['topic']
     if (!groups) return { ...table(topics.map(rowOf), columns), shown: STORAGE_SHOWN }
     const rows = await mapTogether(topics, async (topic) => {
       try {

@@ -1,3 +1,4 @@
+import { tierPairsOf } from '../../protocol/body/tier-reports.ts'
 import { BROKER_VERSION, versionName } from '../../protocol/frame/client-version.ts'
 import type { UnreadableQueues } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -35,14 +36,17 @@ export function runtimeInfo(broker: Broker): Map<string, string> {
     ...pools(),
     ...delays(broker),
     ...timers(broker),
+    ...tier(broker),
   ])
 }
 
-/** The part of `runtimeInfo` that tells how full the disk is, and whether the store refuses messages. */
+/** The part of `runtimeInfo` that alerts need. */
 export function storeInfo(broker: Broker): Map<string, string> {
   return new Map([
     ...disk(broker),
     ...refusal(broker.refusal),
+    ...repairs(broker.store, broker.host),
+    ...tier(broker),
     ...wrongClock(broker.store.groupClock.aheadMs),
   ])
 }
@@ -221,6 +225,24 @@ function future(aheadMs: number | undefined): Pairs {
 /** Not in RocketMQ. Only present if the broker uses the time of its replicas instead of that of its machine. */
 function wrongClock(aheadMs: number): Pairs {
   return aheadMs === 0 ? [] : [['clockAheadMs', String(aheadMs)]]
+}
+
+/** Not in RocketMQ. Only present with a bucket. */
+function tier({ store, tiering }: Broker): Pairs {
+  if (!tiering) return []
+  const { faults, requests, ...status } = tiering.status()
+  const { cleanForciblyRatio, maxUsedRatio, warningRatio } = store.settings.retention
+  const pairs = tierPairsOf({
+    ...status,
+    isOn: store.tier?.isOn === true,
+    damagedObjects: faults.length,
+    firstDamage: faults[0],
+    keptMs: store.keptMs,
+    diskPercent: Math.round(100 * Math.min(maxUsedRatio, cleanForciblyRatio, warningRatio)),
+  })
+  for (const [kind, { bytes, count, failures }] of Object.entries(requests))
+    pairs.push([`tierRequests_${kind}`, `${count}, ${failures} failed, ${bytesText(bytes)}`])
+  return pairs
 }
 
 function disk({ host, store }: Broker): Pairs {

@@ -1,6 +1,7 @@
 import type { Clock, Logger } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
+import type { MessageStore } from '../../store/message-store.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
@@ -11,6 +12,7 @@ interface Parts {
   readonly groups: SubscriptionGroupTable
   readonly log: Logger
   readonly offsets: ConsumerOffsets
+  readonly store: MessageStore
   readonly views: QueueViews
 }
 
@@ -26,7 +28,8 @@ export class DeletedUnread {
 
   /** Called after log files were deleted. */
   async check(): Promise<void> {
-    const { clock, log, offsets } = this.#parts
+    const { clock, log, offsets, store } = this.#parts
+    const setting = store.tier?.isOn ? 'tieredStoreFileReservedTime' : 'fileReservedTime'
     const slices = new WorkSlices(clock)
     for (const state of [...offsets.all()]) {
       const { group, topic } = state
@@ -43,7 +46,7 @@ export class DeletedUnread {
       log.warn(
         { group, topic, messages },
         `unread messages were deleted: group ${group} has missed ${messages} of topic ${topic}. ` +
-          "Start its consumers or raise fileReservedTime, or the topic's own retention. Delete the group if it is no longer used",
+          `Start its consumers or raise ${setting}, or the topic's own retention. Delete the group if it is no longer used`,
       )
     }
   }

@@ -45,7 +45,7 @@ export class TopicReports {
     const { host, mappings, policies, sizes, store, topicRetention, views } = this.#broker
     const { config, isSystem, name, puts, readQueueNums } = topic
     const existing = store.queues.finderOf(name)
-    let [messages, keptOffsets, sizeBytes, deadBytes] = [0, 0, 0, 0]
+    let [messages, keptOffsets, sizeBytes, remoteBytes, deadBytes] = [0, 0, 0, 0, 0]
     let newest: ConsumeQueue | undefined
     for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
       if (slices.isDue()) await slices.pause()
@@ -55,12 +55,12 @@ export class TopicReports {
       keptOffsets += start - views.of(queue, 'all').start
       const size = await sizes.ofQueue(queue)
       sizeBytes += size.liveBytes
+      remoteBytes += size.remoteBytes
       deadBytes += size.deadBytes
       if (queue.maxOffset <= start) continue
       messages += queue.maxOffset - start
       if (!newest || queue.lastRecordAt > newest.lastRecordAt) newest = queue
     }
-    const last = (newest?.maxOffset ?? 0) - 1
     return {
       topic: name,
       type: config.attributes.get('message.type'),
@@ -73,12 +73,17 @@ export class TopicReports {
       messages,
       keptOffsets: keptOffsets || undefined,
       sizeBytes,
+      remoteBytes: store.tier && remoteBytes,
       deadBytes,
       retention: shownRetention(policies.of(name), store.keptMs),
       unadopted: topicRetention.unadoptedOf(name).join(' ') || undefined,
       inPerSecond: rateOf(puts.tps(host.clock.monoMs())),
-      lastStoredMs:
-        newest && (this.#times.known(topic, newest, last) ?? (await this.#times.read(topic, newest, last))),
+      lastStoredMs: newest && (await this.#lastStoredMs(topic, newest)),
     }
+  }
+
+  async #lastStoredMs(topic: Topic, queue: ConsumeQueue): Promise<number | undefined> {
+    const last = queue.maxOffset - 1
+    return this.#times.known(topic, queue, last) ?? this.#times.read(topic, queue, last)
   }
 }

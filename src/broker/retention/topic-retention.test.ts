@@ -150,6 +150,7 @@ describe('the retention of a topic', () => {
     assert.deepEqual(await starts(next), [150, 150])
     assert.deepEqual(await settled(next, next.broker.sizes.ofTopic('T')), {
       liveBytes: 15 * bytes,
+      remoteBytes: 0,
       deadBytes: 5 * bytes,
     })
   })
@@ -192,7 +193,7 @@ describe('the retention of a topic', () => {
     const { deadBytes, topics } = await settled(next, next.broker.sizes.ofStore())
     assert.deepEqual(
       [topics.get('T'), deadBytes],
-      [{ liveBytes: 6 * bytes, deadBytes: 4 * bytes }, 14 * bytes],
+      [{ liveBytes: 6 * bytes, remoteBytes: 0, deadBytes: 4 * bytes }, 14 * bytes],
     )
     assert.deepEqual(next.broker.sizes.largest(1), [{ topic: 'U', liveBytes: 10 * bytes }])
   })

@@ -15,13 +15,23 @@ import type { RecordOwner } from './record-owner.ts'
 /** `recent` keeps a result for a second per so many queues, which bounds its share of the CPU. */
 const QUEUES_PER_SECOND = 1000
 
-/** Bytes of records on this broker's disk, without queue files and the key index. */
+/** Bytes of records, without queue files and the key index. */
 export interface Size {
   /** Of the records that some consumer can get. */
   readonly liveBytes: number
-  /** Of deleted records whose space is not free yet. */
+  /** The part of `liveBytes` that only the bucket has. */
+  readonly remoteBytes: number
+  /** Of deleted records whose disk space is not free yet. */
   readonly deadBytes: number
 }
+
+/** The live bytes on this broker's disk. */
+export function localBytesOf({ liveBytes, remoteBytes }: Size): number {
+  return liveBytes - remoteBytes
+}
+
+/** A run or a carried part. */
+type OlderRange = SizedRange & { readonly segment?: { readonly isRemote: boolean } }
 
 /** Its dead bytes include those of deleted topics. */
 export interface StoreSize extends Size {
@@ -74,12 +84,14 @@ export class TopicSizes {
       live.remembered(queue, logFrom, maxOffset) ?? (await live.between(queue, logFrom, maxOffset))
     let deadBytes =
       dead.remembered(queue, logStart, logFrom) ?? (await dead.between(queue, logStart, logFrom))
-    for (const { bytes, end, from } of older) {
+    let remoteBytes = 0
+    for (const { bytes, end, from, segment } of older) {
       const deleted = start <= from ? 0 : Math.round(bytes * Math.min((start - from) / (end - from), 1))
-      deadBytes += deleted
+      if (segment?.isRemote) remoteBytes += bytes - deleted
+      else deadBytes += deleted
       liveBytes += bytes - deleted
     }
-    return { liveBytes, deadBytes }
+    return { liveBytes, remoteBytes, deadBytes }
   }
 
   async #ofOwned(queue: ConsumeQueue, live: LiveOffsets): Promise<Size> {
@@ -87,27 +99,31 @@ export class TopicSizes {
     const runs = segments.runsOf(queue)
     let liveBytes = await this.#owned.from(queue, this.#placesOf(queue, live.first).logFrom, live)
     let bytes = await this.#dead.between(queue, queue.logStart, queue.maxOffset)
+    let remoteBytes = 0
     for (const run of runs) {
-      liveBytes += await liveBytesOf(segments.reads, run, live)
-      bytes += run.bytes
+      const ofRun = await liveBytesOf(segments.reads, run, live)
+      liveBytes += ofRun
+      if (run.segment.isRemote) remoteBytes += ofRun
+      else bytes += run.bytes
       await this.#step()
     }
-    return { liveBytes, deadBytes: Math.max(bytes - liveBytes, 0) }
+    return { liveBytes, remoteBytes, deadBytes: Math.max(bytes + remoteBytes - liveBytes, 0) }
   }
 
   /** Leaves out unreadable queues, which the store reports. */
   async ofTopic(name: string): Promise<Size> {
     const { store } = this.#parts
     const topic = store.topic(name)
-    const size = { liveBytes: 0, deadBytes: 0 }
+    const size = { liveBytes: 0, remoteBytes: 0, deadBytes: 0 }
     for (const queueId of this.queueIdsOf(name)) {
       if (this.#slices.isDue()) await this.#slices.pause()
       if (!store.isOpen) throw shuttingDown()
       if (topic.isForgotten) break
       const queue = orIfUnreadable(undefined, () => store.queues.queue(topic, queueId))
       if (!queue?.maxOffset) continue
-      const { deadBytes, liveBytes } = await this.ofQueue(queue)
+      const { deadBytes, liveBytes, remoteBytes } = await this.ofQueue(queue)
       size.liveBytes += liveBytes
+      size.remoteBytes += remoteBytes
       size.deadBytes += deadBytes
     }
     return size
@@ -131,9 +147,12 @@ export class TopicSizes {
     return this.last && this.#parts.store.clock.monoMs() < this.#recentUntilMs ? this.last : this.ofStore()
   }
 
-  /** The topics with the most live bytes at the last `ofStore`. */
+  /** The topics with the most live bytes on the disk at the last `ofStore`. */
   largest(count: number): { topic: string; liveBytes: number }[] {
-    const all = Array.from(this.last?.topics ?? [], ([topic, { liveBytes }]) => ({ topic, liveBytes }))
+    const all = Array.from(this.last?.topics ?? [], ([topic, size]) => ({
+      topic,
+      liveBytes: localBytesOf(size),
+    }))
     return all.sort((one, other) => other.liveBytes - one.liveBytes).slice(0, count)
   }
 
@@ -158,7 +177,7 @@ export class TopicSizes {
   }
 
   /** The offset from which the log has the live records of a queue, and its ranges elsewhere, oldest first. */
-  #placesOf(queue: ConsumeQueue, start: number): { logFrom: number; older: readonly SizedRange[] } {
+  #placesOf(queue: ConsumeQueue, start: number): { logFrom: number; older: readonly OlderRange[] } {
     const { retained, store } = this.#parts
     const older = [...retained.sizesOf(queue), ...store.segments.runsOf(queue)]
     return { logFrom: Math.max(start, queue.logStart, store.segments.sealedEnd(queue)), older }
@@ -176,7 +195,7 @@ export class TopicSizes {
     const { store } = this.#parts
     const { log, queues, segments } = store
     // taken first, so that records which arrive meanwhile do not count as dead
-    const storedBytes = segments.all.reduce(
+    const storedBytes = segments.local.reduce(
       (sum, { layout }) => sum + layout.recordBytes,
       store.confirmedEnd - log.minOffset,
     )
@@ -186,7 +205,7 @@ export class TopicSizes {
       if (queues.folders.hasFolder(name)) store.topic(name)
     }
     const topics = new Map<string, Size>()
-    let [liveBytes, queueCount] = [0, 0]
+    let [liveBytes, remoteBytes, queueCount] = [0, 0, 0]
     await this.#step()
     for (const name of queues.namesInMemory()) {
       // carried parts count for their own topics
@@ -195,10 +214,16 @@ export class TopicSizes {
       const size = await this.ofTopic(name)
       if (size.liveBytes + size.deadBytes > 0) topics.set(name, size)
       liveBytes += size.liveBytes
+      remoteBytes += size.remoteBytes
       await this.#step()
     }
     this.#recentUntilMs = store.clock.monoMs() + 1000 * Math.floor(queueCount / QUEUES_PER_SECOND)
-    this.last = { liveBytes, deadBytes: Math.max(storedBytes - liveBytes, 0), topics }
+    this.last = {
+      liveBytes,
+      remoteBytes,
+      deadBytes: Math.max(storedBytes + remoteBytes - liveBytes, 0),
+      topics,
+    }
     return this.last
   }
 

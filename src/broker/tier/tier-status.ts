@@ -3,8 +3,8 @@ import type { Bucket } from '../../base/bucket.ts'
 /** The tiered storage of a broker, for operators. */
 export interface Tiering {
   status(): TierStatus
-  /** Reaches the bucket now. Only its owner also writes. @returns what is wrong */
-  probe(): Promise<string | undefined>
+  /** Reaches the bucket now. Only its owner also writes, unless `isReadOnly`. @returns what is wrong */
+  probe(isReadOnly?: boolean): Promise<string | undefined>
 }
 
 export interface TierStatus {
@@ -18,6 +18,8 @@ export interface TierStatus {
   readonly lagBytes: number
   /** Time since the bucket was last known to have everything. 0 at a replica. */
   readonly lagMs: number
+  /** Interval of uploads. */
+  readonly intervalMs: number
   /** Size of the segments that the bucket has as history. */
   readonly historyBytes: number
   /** Size of its copy of the local log. */

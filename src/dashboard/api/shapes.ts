@@ -146,6 +146,8 @@ const messageShapes = {
 
 const storage = {
   sizeBytes: count('of its messages, on one replica of each broker'),
+  localBytes: count('with tiered storage: the part of sizeBytes on disks'),
+  remoteBytes: count('with tiered storage: the part of sizeBytes that only a bucket has'),
   deadBytes: count('of deleted messages whose space is not free yet'),
   retention: text('for people. The other fields about it are left out if the brokers differ'),
   retentionMs: count('how long messages are kept; -1 without a limit'),
@@ -302,6 +304,12 @@ const brokerShapes = {
     atMs: count('when the totals were read, in ms since 1970'),
     diskPercent: decimal('used part of the disk'),
     diskFreeBytes: count(),
+    tierUrl: text('its folder in the bucket. The tier fields are left out without tiered storage'),
+    tierRole: text('owner, replica, or waiting: a master that does not own the bucket'),
+    tierProblem: text(),
+    tierLagSeconds: count('since the bucket had all messages. Left out for replicas'),
+    tierLagBytes: count('of the log that the bucket lacks. Left out for replicas'),
+    tierBytes: count('of the history and the log copy in the bucket'),
     connections: count('connected clients'),
     ...time('started', 'its start'),
   }),

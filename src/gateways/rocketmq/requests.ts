@@ -22,6 +22,7 @@ import { progressRequests } from './admin/progress-requests.ts'
 import { protocolRequests } from './admin/protocol-requests.ts'
 import { reportRequests } from './admin/report-requests.ts'
 import { roleRequests } from './admin/role-requests.ts'
+import { tierRequests } from './admin/tier-requests.ts'
 import { topicRequests } from './admin/topics.ts'
 import { upgradeRequests } from './admin/upgrade-request.ts'
 import { historyRequests } from './audit/history-requests.ts'
@@ -57,6 +58,7 @@ const families = [
   routeRequests,
   namesrvTopicRequests,
   alertRequests,
+  tierRequests,
   authAdminRequests,
   brokerInfoRequests,
   catalogueRequests,

@@ -23,6 +23,8 @@ export const ALERT_KINDS = [
   'backlog',
   'replicaBehind',
   'damage',
+  'damagedObjects',
+  'tieredStorage',
   'slowDisk',
   'wrongClock',
   'deadLetters',
@@ -37,6 +39,9 @@ export const ALERT_KINDS = [
 ] as const
 
 export type AlertKind = (typeof ALERT_KINDS)[number]
+
+/** The upload lag that tools report, and the default of alertUploadLagMs. */
+export const UPLOAD_LAG_MS = 60_000
 
 /** Why an alert has ended. `gone`: its group, queue or replica does not exist any more. */
 const ALERT_ENDS = ['solved', 'gone', 'ignored'] as const

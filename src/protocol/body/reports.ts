@@ -35,6 +35,8 @@ export interface TopicReport {
   /** Bytes of its messages, and of deleted ones that still take space. Since TernMQ 0.6.0, as is the retention. */
   readonly sizeBytes?: number | undefined
   readonly deadBytes?: number | undefined
+  /** Only with a bucket: the part of `sizeBytes` that is not on the disk. */
+  readonly remoteBytes?: number | undefined
   readonly retention?: Retention | undefined
   /** Only if it has settings with the effect of an older release: these, as `name=value`. */
   readonly unadopted?: string | undefined
@@ -184,6 +186,7 @@ export function decodeTopicReports(body: Buffer): TopicReport[] {
     messages: fields.optionalInteger('messages'),
     keptOffsets: fields.optionalInteger('keptOffsets'),
     sizeBytes: fields.optionalInteger('sizeBytes'),
+    remoteBytes: fields.optionalInteger('remoteBytes'),
     deadBytes: fields.optionalInteger('deadBytes'),
     retention: fields.has('retention') ? readRetention(fields.object('retention')) : undefined,
     unadopted: fields.optionalText('unadopted'),

@@ -52,6 +52,8 @@ export function startupBanner({
   if (namesrv) rows.push(['NameServer', endpointText(namesrv)])
   if (broker) pushAll(rows, brokerRows(broker, config))
   pushAll(rows, members.map(memberRow))
+  if (config.tieredStoreUrl !== '' && (broker || members.length > 0))
+    rows.push(['bucket', `${config.tieredStoreUrl} (ternmq doctor tests it)`])
   if (advertised && advertised !== (broker && endpointText(broker)))
     rows.push(['advertised', `${advertised} (clients get this from the NameServer, and must reach it)`])
   pushAll(rows, ports.flatMap(portRows))

@@ -9,6 +9,7 @@ import { percentText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { type BrokerLine, withMissingMasters } from './missing-masters.ts'
 import { Replication } from './replication.tsx'
+import { TieredStorage } from './tiered-storage.tsx'
 
 interface LeaderChange {
   readonly atMs: Maybe<number>
@@ -61,6 +62,7 @@ export function BrokersPage(): ReactNode {
         )}
       </VerbPanel>
       <Replication />
+      <TieredStorage brokers={query.data?.rows ?? []} />
       <LeaderChanges />
     </Page>
   )

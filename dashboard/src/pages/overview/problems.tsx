@@ -84,6 +84,16 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     ...toBrokers,
     hasCause: true,
   },
+  damagedObjects: {
+    sentence: 'The bucket of {broker} has damaged or missing objects.',
+    ...toBrokers,
+    hasCause: true,
+  },
+  tieredStorage: {
+    sentence: 'A replica of {broker} ({address}) has a problem with tiered storage.',
+    ...toBrokers,
+    hasCause: true,
+  },
   slowDisk: { sentence: 'A replica of {broker} ({address}) has a slow disk.', ...toBrokers, hasCause: true },
   wrongClock: {
     sentence: 'A replica of {broker} ({address}) has a wrong clock.',

@@ -12,7 +12,7 @@ import { ErrorNotice, Notice, Pill } from '../../parts/notice.tsx'
 import { Figures, Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { go, hrefOf, useRoute } from '../../shell/route.ts'
-import { bytesText, numberText, UNKNOWN } from '../../text/format.ts'
+import { bytesText, isKnown, numberText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { groupColumns } from '../groups/group-columns.tsx'
 import { SendButton } from '../messages/send-form.tsx'
@@ -54,6 +54,12 @@ export function TopicPage(): ReactNode {
         figures={[
           [t('Messages'), numberText(summary?.messages)],
           [t('Size'), bytesText(summary?.sizeBytes)],
+          ...(isKnown(summary?.remoteBytes)
+            ? ([
+                [t('On disk'), bytesText(summary.localBytes)],
+                [t('Only in the bucket'), bytesText(summary.remoteBytes)],
+              ] as const)
+            : []),
           [t('Retention'), retentionTexts(summary).join(', ')],
           [t('In per second'), numberText(summary?.inPerSecond)],
           [t('Queues'), numberText(summary?.queues)],

@@ -76,6 +76,9 @@ function sizeOf(row: TopicRow): ReactNode {
   return (
     <>
       {bytesText(row.sizeBytes)}
+      {Boolean(row.remoteBytes) && (
+        <Text size="xs">{t('{size} on disk', { size: bytesText(row.localBytes) })}</Text>
+      )}
       {limits.map((limit) => (
         <Text key={limit} size="xs" title={t('Retention')}>
           {limit}
