@@ -110,6 +110,10 @@ export class StateFile<Value> extends StoreFile {
     this.#codec = rules.codec
   }
 
+  decode(content: Buffer): Value {
+    return this.#codec.decode(content)
+  }
+
   in(disk: Disk, rootDir: string): SavedState<Value> {
     return this.at(disk, this.pathIn(rootDir))
   }

@@ -43,6 +43,7 @@ export interface ProcessParts {
 export interface BrokerSetup {
   /** Those of all protocols. */
   readonly features: readonly FeatureFactory[]
+  readonly hasBucket?: boolean
   readonly files: FileCatalogue
   /**
    * @param port the one that the broker listens on

@@ -10,6 +10,7 @@ import type { Tiering, TierStatus } from '../broker/tier/tier-status.ts'
 import type { Segment } from '../store/segments/run.ts'
 import { TIERED, type Tier } from '../store/segments/tier.ts'
 import { Adoption } from './adoption.ts'
+import { ArchivedRest } from './archived-rest.ts'
 import { lastNumberIn, readPublished } from './format/manifest-log.ts'
 import type { Published } from './format/tier-manifest.ts'
 import { Ownership } from './owner/ownership.ts'
@@ -185,6 +186,17 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
   async catchUp(): Promise<void> {
     if (this.#broker.tierState.claim?.owners.length && !this.#publisher)
       await this.#inTurn(() => this.#look())
+  }
+
+  async fetchRest(heardMs = this.#broker.store.lastStoreTimestampMs): Promise<number> {
+    const { store, tierState } = this.#broker
+    const published = await readPublished(this.#bucket, this.#read)
+    const { end } = store.log
+    const { snapshot, storeId } = published?.manifest ?? {}
+    if (!published || !snapshot || storeId !== tierState.claim?.storeId || archiveEndOf(published) <= end)
+      return 0
+    await new ArchivedRest(this.#broker, this.#bucket, snapshot).fetch(heardMs)
+    return store.log.end - end
   }
 
   status(): TierStatus {

@@ -1,3 +1,4 @@
+import { pathToFileURL } from 'node:url'
 import { connect } from 'amqplib'
 import kafkajs from 'kafkajs'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
@@ -22,6 +23,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'kafka-cluster': 8,
   'share-groups': 8,
   'consumer-protocol': 8,
+  tiered: 9,
 }
 
 /** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
@@ -56,6 +58,10 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     withClient(broker, (client) =>
       client.ask(ConsumerGroupHeartbeat, { ...MEMBER, rebalanceTimeoutMs: 1000 }),
     ),
+  tiered: async (broker) => {
+    await broker.restart({ settings: { tieredStoreUrl: pathToFileURL(`${broker.dir}/bucket`).href } })
+    await broker.restart({ settings: { tieredStoreUrl: undefined } })
+  },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
     new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),

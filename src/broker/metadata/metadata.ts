@@ -351,6 +351,14 @@ export class Metadata {
     this.#journal.add(line, table.syncsAtOnce)
   }
 
+  /** Like `apply`, for a line of the master's journal. That also has whole tables, and those that are not copied. */
+  *applySaved(line: Buffer): Steps {
+    const isContent = line[0] === LineKind.CONTENT.charCodeAt(0)
+    const table = this.tableChangedBy(line.toString('latin1', Number(isContent), 2))
+    if (isContent) (yield* this.prepare(table.fileName, line.subarray(2)))()
+    else if (!table.isOwn) this.apply(line.toString())
+  }
+
   /** @returns the changed table; undefined if this broker does not have it, as after it has left a Raft group */
   #replay(line: string): StoredTable | undefined {
     const table = this.#tableOf(letterOf(line))

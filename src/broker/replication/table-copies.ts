@@ -175,6 +175,22 @@ export class TableCopies {
     }
   }
 
+  /** Takes the tables of a lost master from its files and journals. */
+  *takeSaved(saved: {
+    readonly deletions: ReadonlyMap<string, number>
+    readonly contentOf: (fileName: string) => Buffer | undefined
+    readonly lines: readonly Buffer[]
+  }): Steps {
+    const { metadata } = this.#parts
+    this.#deleteQueues(saved.deletions)
+    for (const { fileName } of metadata.tables) {
+      const content = saved.contentOf(fileName)
+      if (content) (yield* this.prepare(fileName, content))()
+    }
+    for (const line of saved.lines) yield* metadata.applySaved(line)
+    this.takeCommits(this.ownCommits())
+  }
+
   /** See `Metadata.asOneChange`. */
   asOneChange(steps: Steps): Steps {
     return this.#parts.metadata.asOneChange(steps)

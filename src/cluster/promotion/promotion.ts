@@ -12,6 +12,7 @@ import { StandbyReplication } from '../master-slave/standby-replication.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
 import { noteForShards } from '../shard-folder.ts'
+import { fetchForPromotion } from './bucket-rest.ts'
 import { roleAfterFailure } from './role-after-failure.ts'
 import type { Restart, RoleParts } from './role-parts.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
@@ -126,6 +127,10 @@ export class Promotion {
     try {
       const slaves = await this.#takeSlaves(former, isForced)
       const { host, store } = this.#parts
+      const heardMs = replication.hasReachedMaster
+        ? host.clock.nowMs() - replication.status().self.lagMs
+        : undefined
+      const notes = store.tier ? await fetchForPromotion(store.tier, heardMs, isForced) : []
       replication.takeCommits(
         await commitsAtSlaves({ requests: this.#requests, store, log: host.log }, slaves),
       )
@@ -137,7 +142,7 @@ export class Promotion {
       if (this.#yieldsTo !== undefined)
         throw new MqError('refused', `the slave ${this.#yieldsTo} is becoming the master at the same time`)
       replication.compared(compared.flatMap((status) => status?.caughtUpId ?? []))
-      return this.#takeOver(replication, { former, isForced })
+      return this.#takeOver(replication, { former, isForced }, notes)
     } catch (error) {
       this.#takesOver = false
       throw error
@@ -287,11 +292,11 @@ export class Promotion {
   #takeOver(
     replication: SlaveReplication,
     { former, isForced }: { readonly former: string | undefined; readonly isForced: boolean },
+    notes: string[],
   ): ChangeProgress {
     const { config, cut, store } = this.#parts
     const { refusal } = replication
     const silentMs = replication.status().self.lagMs
-    const notes: string[] = []
     if (!isForced) this.#checkComplete(replication)
     replication.takingOver()
     if (store.damage.problem !== undefined)

@@ -24,6 +24,7 @@ import { GroupRequests } from '../registration/group-requests.ts'
 import type { NameClaim } from '../registration/name-claim.ts'
 import { REFUSAL_FILE } from '../registration/refusal-note.ts'
 import { BrokerRoles } from './broker-roles.ts'
+import { fetchForStart } from './bucket-rest.ts'
 import { beginWork } from './first-work.ts'
 import { MasterSearch } from './master-search.ts'
 import { NameContest } from './name-contest.ts'
@@ -152,11 +153,17 @@ export class RunningBroker {
     if (known && !competitor) REFUSAL_FILE.deleteIn(host.disk, values.storePathRootDir)
     const isSlave = values.brokerRole === 'SLAVE' || competitor !== undefined || held !== undefined
     const settings = setup.brokerSettings(advertised)
-    const role = { isSlave, brokerId: values.brokerId }
     const cut = new LogTruncation(host.disk, values.storePathRootDir)
     await cut.finish(host, turn, storeSettings, this.recovery, setup.files)
-    const store = new MessageStore(host, turn, storeSettings, this.#parts.groupClock)
-    const broker = new Broker({ settings, role, host, turn, store, processId, features: setup.features })
+    const create = (isSlave: boolean): Broker => {
+      const store = new MessageStore(host, turn, storeSettings, this.#parts.groupClock)
+      const role = { isSlave, brokerId: values.brokerId }
+      return new Broker({ settings, role, host, turn, store, processId, features: setup.features })
+    }
+    if (setup.hasBucket && note.wasSlave && search && !isSlave)
+      await fetchForStart(create(true), this.recovery)
+    const broker = create(isSlave)
+    const { store } = broker
     const replication = makeReplication(
       { host, config: values, store, broker, processId, note, users },
       { competitor, isEmpty, isDecided: known?.isDecided === true, onCompetitor: this.#parts.onCompetitor },

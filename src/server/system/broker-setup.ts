@@ -42,6 +42,7 @@ export function brokerSetupOf({
   const history = { wasAccepted: false }
   return {
     features: [...config.protocols.flatMap(({ features = [] }) => features), ...(tier ? [tier] : [])],
+    hasBucket: tier !== undefined,
     files: catalogueOf(config.protocols),
     advertised: (port) => advertisedOf(host, values, port),
     storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),

@@ -1,0 +1,108 @@
+import { Job } from '../backup/job.ts'
+import { type Bucket, BucketError } from '../base/bucket.ts'
+import { MqError } from '../base/errors.ts'
+import { runToEnd } from '../base/steps.ts'
+import { waitUntil } from '../base/wait-until.ts'
+import type { Broker } from '../broker/broker.ts'
+import { textsOf } from '../broker/metadata/journal-lines.ts'
+import { EPOCHS_FILE } from '../replication/epochs.ts'
+import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
+import { FORMAT_FILE } from '../store/store-format.ts'
+import { readDocument } from './format/manifest-log.ts'
+import type { Snapshot, SnapshotBase } from './format/tier-manifest.ts'
+import { fileContent, type Objects, pieceContent } from './tools/object-contents.ts'
+
+const COMPARED_BYTES = 4096
+const STEP_BYTES = 1024 * 1024
+const WRITE_MS_MAX = 30_000
+
+/** Gives a slave what only the archive of its lost master has, as that master would have. */
+export class ArchivedRest {
+  readonly #broker: Broker
+  readonly #objects: Objects
+  readonly #snapshot: Snapshot
+
+  constructor(broker: Broker, bucket: Bucket, snapshot: Snapshot) {
+    this.#broker = broker
+    this.#objects = { bucket, job: new Job({ clock: broker.host.clock }), sizes: new Map() }
+    this.#snapshot = snapshot
+  }
+
+  /**
+   * @param heardMs wall clock time of the last data from the master. Tables can be ahead of their log
+   * @throws MqError refused if the archive does not continue this log; BucketError; the disk's error
+   */
+  async fetch(heardMs: number): Promise<void> {
+    const { host, store } = this.#broker
+    if (!(await this.#continues()))
+      throw new MqError(
+        'refused',
+        `${this.#objects.bucket.url} has messages up to log offset ${this.#snapshot.log.end}, and they do not continue this log at ${store.log.end}. To get them, run ternmq tier restore with an empty folder`,
+      )
+    const files = await this.#read((path) => path === FORMAT_FILE.path || path === EPOCHS_FILE.path)
+    const [format, epochs] = [files.get(FORMAT_FILE.path), files.get(EPOCHS_FILE.path)]
+    if (format) store.features.merge(FORMAT_FILE.decode(format).features)
+    // the old master can then return as a slave
+    if (epochs) EPOCHS_FILE.in(host.disk, store.settings.rootDir).replaceSync(EPOCHS_FILE.decode(epochs))
+    await this.#takeTables(heardMs < this.#snapshot.atMs)
+    await this.#takeLog()
+  }
+
+  async #continues(): Promise<boolean> {
+    const { end, files } = this.#broker.store.log
+    const { pieces } = this.#snapshot.log
+    const piece = pieces.findLast(({ from }) => from < end)
+    if (!piece || files.isEmpty) return pieces[0]?.from === end
+    const from = Math.max(piece.from, end - COMPARED_BYTES)
+    const own = Buffer.alloc(end - from)
+    await files.readRaw(own, from)
+    const archived = await this.#objects.bucket.get(piece.key, { at: from - piece.from, bytes: own.length })
+    return archived?.equals(own) ?? false
+  }
+
+  async #takeTables(areNewer: boolean): Promise<void> {
+    const { tableCopies, tables } = this.#broker
+    const { deletedTopics } = await readDocument<SnapshotBase>(this.#objects.bucket, this.#snapshot.base)
+    const isJournal = (path: string): boolean => path.startsWith(JOURNAL_FOLDER.pattern)
+    const paths = new Set(tables.map(({ fileName }) => `config/${fileName}`))
+    const files = await this.#read((path) => areNewer && (paths.has(path) || isJournal(path)))
+    runToEnd(
+      tableCopies.takeSaved({
+        deletions: new Map(deletedTopics),
+        contentOf: (fileName) => files.get(`config/${fileName}`),
+        lines: [...files.keys()]
+          .filter(isJournal)
+          .sort()
+          .flatMap((path) => [...textsOf(files.get(path) as Buffer)]),
+      }),
+    )
+  }
+
+  async #takeLog(): Promise<void> {
+    const { store } = this.#broker
+    const copier = store.copyLog()
+    for (const piece of this.#snapshot.log.pieces.filter(({ bytes, from }) => from + bytes > store.log.end)) {
+      const content = await wholeOf(pieceContent(this.#objects, piece))
+      for (let at = Math.max(copier.nextOffset - piece.from, 0); at < content.length; at += STEP_BYTES) {
+        copier.checkNext(piece.from + at)
+        copier.take(content.subarray(at, at + STEP_BYTES))
+        await waitUntil(store.clock, () => store.log.unwrittenBytes === 0, WRITE_MS_MAX)
+      }
+      await store.log.datasync()
+    }
+  }
+
+  async #read(isWanted: (path: string) => boolean): Promise<Map<string, Buffer>> {
+    const files = new Map<string, Buffer>()
+    for (const file of this.#snapshot.files)
+      if (isWanted(file.path)) files.set(file.path, await wholeOf(fileContent(this.#objects, file)))
+    return files
+  }
+}
+
+async function wholeOf(content: Pick<ReturnType<typeof fileContent>, 'bytes' | 'read'>): Promise<Buffer> {
+  const whole = Buffer.alloc(content.bytes)
+  const problem = await content.read((chunk, at) => void chunk.copy(whole, at))
+  if (problem !== undefined) throw new BucketError(problem)
+  return whole
+}

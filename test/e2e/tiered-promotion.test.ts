@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict'
+import { it, type TestContext } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem } from '../harness/test-system.ts'
+
+const statusOf = ({ system }: GroupBroker) => system?.broker?.tiering?.status()
+const endOf = ({ system }: GroupBroker, topic: string) =>
+  system?.broker?.store.queues.existing(topic, 0)?.maxOffset
+
+/** The master stores a new topic while its slave is away, and then stops. */
+async function withLateSlave(t: TestContext) {
+  const test = await TestSystem.start(t, { settings: { brokerName: 'other' } })
+  const tier = { tieredStoreUrl: pathToFileURL(testFolder(t)).href, tieredStoreUploadIntervalMs: '100' }
+  const [master, slave] = await groupOf(t, test, 2)
+  assert.ok(master && slave)
+  await master.start(tier)
+  await slave.start(tier)
+  const client = await test.client()
+  const send = async (topic: string, times: number) => {
+    await client.admin.createTopic({ topic, queueCount: 1, brokerName: 'group' })
+    for (let i = 0; i < times; i++) await client.producer().send({ topic, body: 'm' })
+  }
+  await send('early', 1)
+  await until(() => endOf(slave, 'early') === 1 && statusOf(master)?.role === 'owner')
+  await slave.stop()
+  await master.stop()
+  await master.start(tier)
+  await send('late', 3)
+  await until(() => statusOf(master)?.lagBytes === 0)
+  await master.stop()
+  return { master, slave, tier, cli: new TestCli(test) }
+}
+
+it('a promoted slave first gets the messages and topics that only the bucket has', async (t) => {
+  const { cli, master, slave, tier } = await withLateSlave(t)
+  await slave.start(tier)
+  const { error, out } = await cli.run('broker', 'promote', slave.address)
+  assert.match(out + error, /got \d+ further bytes of messages from the bucket/)
+  await until(() => statusOf(slave)?.role === 'owner')
+  assert.deepEqual([endOf(slave, 'late'), slave.system?.broker?.topics.get('late')?.name], [3, 'late'])
+  await master.start({ ...tier, brokerRole: 'SLAVE', brokerId: '2' })
+  await until(() => master.status?.self.isInSync === true)
+})
+
+it('so does a slave whose settings make it the master', async (t) => {
+  const { slave, tier } = await withLateSlave(t)
+  await slave.start({ ...tier, brokerRole: 'ASYNC_MASTER', brokerId: '0' })
+  assert.equal(endOf(slave, 'late'), 3)
+  await until(() => statusOf(slave)?.role === 'owner')
+})
