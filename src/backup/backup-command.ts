@@ -1,22 +1,42 @@
-/** What `ternmq backup` or `ternmq restore` is asked to do. */
-export type BackupCommand = {
-  /** The folder of the backups. */
-  readonly dir: string
+/** What all commands get that work without a broker. */
+export interface CommandBase {
   /** The file of `-c`. */
   readonly configFile: string | undefined
   /** Settings by name. */
   readonly flags: Readonly<Record<string, string>>
   readonly bytesPerSecond: number | undefined
+}
+
+/** See `RunOrder`. */
+export interface RestoreChoices {
+  readonly acceptsDamage: boolean
+  readonly leavesCatalogue: boolean
+  readonly passwordKeys: readonly string[]
+  readonly leavesUsers: boolean
+}
+
+/** What `ternmq backup` or `ternmq restore` is asked to do. */
+export type BackupCommand = CommandBase & {
+  /** The folder or URL of the backups. */
+  readonly place: string
+  readonly isUrl: boolean
 } & (
-  | { readonly kind: 'backup'; readonly keep: number }
-  | { readonly kind: 'check' | 'list' }
-  | {
-      readonly kind: 'restore'
-      readonly number: number | undefined
-      readonly acceptsDamage: boolean
-      readonly leavesCatalogue?: boolean
-    }
-)
+    | { readonly kind: 'backup'; readonly keep: number }
+    | { readonly kind: 'check' | 'list' }
+    | ({ readonly kind: 'restore'; readonly number: number | undefined } & RestoreChoices)
+  )
+
+type Names = readonly string[] | undefined
+
+/** What `ternmq tier` is asked to do. */
+export type TierCommand = CommandBase &
+  (
+    | ({ readonly kind: 'replace'; readonly brokerNames: Names; readonly isDryRun: boolean } & RestoreChoices)
+    | { readonly kind: 'take-over'; readonly acceptsLoss: boolean; readonly isDryRun: boolean }
+    | { readonly kind: 'verify'; readonly brokerNames: Names; readonly isFull: boolean }
+  )
+
+export type OfflineCommand = BackupCommand | TierCommand
 
 /** The result of a command, for people and for `--json`. */
 export interface BackupOutcome {
@@ -30,6 +50,7 @@ export interface BackupOutcome {
 
 /** What a command gets from the terminal. */
 export interface BackupTerminal {
+  readonly notify: (text: string) => void
   readonly signal: AbortSignal
   readonly onProgress: (doneBytes: number, totalBytes: number, about: string) => void
 }

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto'
-import { dirname } from 'node:path'
-import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
-import type { Disk, File } from '../base/host.ts'
-import { replaceAloneSync } from '../base/lone-file.ts'
+import type { File, Host } from '../base/host.ts'
 import { offsetName, writeAll } from '../store/files/file-sequence.ts'
+import { BucketShelf, type RemotePlace } from './bucket-shelf.ts'
+import { DiskShelf } from './disk-shelf.ts'
+import type { Job } from './job.ts'
 import {
   decodeManifest,
   type Manifest,
@@ -15,9 +15,16 @@ import {
   storedIn,
   unsealed,
 } from './manifest.ts'
+import { FILES, LOG, MANIFESTS, SCRATCH, type Shelf } from './shelf.ts'
 
 const NUMBER_DIGITS = 8
-const [MANIFESTS, LOG, FILES] = ['backups', 'log', 'files']
+const UNFINISHED = 'unfinished'
+
+export interface BackupPlace {
+  /** The folder of the backups. With `remote`, the folder of a `file://` URL, or else empty. */
+  readonly dir: string
+  readonly remote?: RemotePlace | undefined
+}
 
 /** What an unfinished backup has: pieces by `SavedStore.dir`, and segments by that with `/segments`. */
 export type Unfinished = Readonly<Record<string, readonly (Piece | SegmentFile)[]>>
@@ -30,19 +37,41 @@ export type Unfinished = Readonly<Record<string, readonly (Piece | SegmentFile)[
  *     log/OFFSET-SHA256    a `Piece`
  *     files/SHA256         any other file
  *     unfinished           `Unfinished`
+ *     leases/NUMBER        only in a bucket: see `BucketLease`
  */
 export class BackupFolder {
+  /** Its path or URL. */
   readonly dir: string
-  readonly disk: Disk
+  readonly shelf: Shelf
 
-  constructor(disk: Disk, dir: string) {
-    this.disk = disk
-    this.dir = dir
+  constructor(shelf: Shelf) {
+    this.shelf = shelf
+    this.dir = shelf.place
+  }
+
+  /** Opens it for reading. @throws BucketError */
+  static async open(host: Host, { dir, remote }: BackupPlace): Promise<BackupFolder> {
+    return new BackupFolder(remote ? await BucketShelf.open(host, remote) : new DiskShelf(host.disk, dir))
+  }
+
+  /** Keeps other backups out while it is written. @throws MqError; the disk's error */
+  static async during<Result>(
+    host: Host,
+    { dir, remote }: BackupPlace,
+    write: (folder: BackupFolder) => Promise<Result>,
+  ): Promise<Result> {
+    const shelf = await (remote ? BucketShelf.take(host, remote) : DiskShelf.take(host, dir))
+    try {
+      await shelf.refresh()
+      return await write(new BackupFolder(shelf))
+    } finally {
+      await shelf.release()
+    }
   }
 
   /** Numbers of the backups, ascending. */
   get numbers(): number[] {
-    const names = this.disk.listSync(`${this.dir}/${MANIFESTS}`)
+    const names = this.shelf.namesIn(MANIFESTS)
     return names.filter((name) => /^\d{8}$/.test(name)).map(Number)
   }
 
@@ -57,70 +86,57 @@ export class BackupFolder {
   }
 
   manifestPathOf(number: number): string {
-    return `${this.dir}/${MANIFESTS}/${String(number).padStart(NUMBER_DIGITS, '0')}`
+    return `${this.dir}/${manifestKeyOf(number)}`
   }
 
   /** @returns undefined if it is damaged */
-  manifestOf(number: number): Manifest | undefined {
-    const path = this.manifestPathOf(number)
-    return decodeManifest(readFile(this.disk, path) ?? Buffer.alloc(0), path)
+  async manifestOf(number: number): Promise<Manifest | undefined> {
+    return decodeManifest(
+      (await this.shelf.read(manifestKeyOf(number))) ?? Buffer.alloc(0),
+      this.manifestPathOf(number),
+    )
   }
 
-  pathOf(stored: Stored | Piece): string {
-    const { sha256 } = stored
-    return `${this.dir}/${'from' in stored ? `${LOG}/${offsetName(stored.from)}-${sha256}` : `${FILES}/${sha256}`}`
+  pathOf(stored: Stored): string {
+    return `${this.dir}/${keyOf(stored)}`
+  }
+
+  /** Undefined if its file is missing. */
+  sizeOf(stored: Stored): number | undefined {
+    return this.shelf.sizeOf(keyOf(stored))
   }
 
   /** Whether its file is there, with the right size. */
   has(stored: Stored): boolean {
-    return this.disk.statSync(this.pathOf(stored))?.sizeBytes === stored.bytes
+    return this.sizeOf(stored) === stored.bytes
   }
 
-  /**
-   * Creates the folder, unless it has backups. Its parent must exist: it may be a disk that is not mounted.
-   * @throws MqError invalidParameter if it has something else
-   */
-  prepare(): void {
-    const { dir, disk } = this
-    const parent = dirname(dir)
-    if (!disk.statSync(parent)) throw refusal(`${parent} does not exist: create or mount it first`)
-    if (disk.statSync(dir)?.isDirectory === false) throw refusal(`${dir} is a file: give a folder`)
-    const isNew = !disk.statSync(dir)
-    const names = disk.listSync(dir)
-    if (
-      names.length > 0 &&
-      !(names.includes(MANIFESTS) && names.every(isOwnName)) &&
-      this.numbers.length === 0
-    )
-      throw refusal(`${dir} has other files than backups, such as ${names[0]}: give a new or empty folder`)
-    for (const name of [MANIFESTS, LOG, FILES]) {
-      disk.mkdirSync(`${dir}/${name}`)
-      disk.syncDirSync(dir)
-    }
-    if (isNew) disk.syncDirSync(parent)
+  /** See `Shelf.chunksOf`. */
+  chunksOf(stored: Stored, job: Job): AsyncIterable<Buffer> {
+    return this.shelf.chunksOf(keyOf(stored), stored.bytes, job)
   }
 
   /** Begins a file. Only one can be written at a time. */
   create(): NewFile {
-    return new NewFile(this.disk, this.#temporaryPath)
+    return new NewFile(this.shelf)
   }
 
   /** What the last backup has copied, if it was not finished. Damage only means that it is copied again. */
-  readUnfinished(): Unfinished {
-    return JSON.parse(unsealed(readFile(this.disk, this.#unfinishedPath) ?? Buffer.alloc(0)) ?? '{}')
+  async readUnfinished(): Promise<Unfinished> {
+    return JSON.parse(unsealed((await this.shelf.read(UNFINISHED)) ?? Buffer.alloc(0)) ?? '{}')
   }
 
-  noteUnfinished(unfinished: Unfinished): void {
-    this.disk.syncDirSync(`${this.dir}/${LOG}`)
-    replaceAloneSync(this.disk, this.#unfinishedPath, sealed(unfinished))
+  noteUnfinished(unfinished: Unfinished): Promise<void> {
+    return this.shelf.commit(UNFINISHED, sealed(unfinished))
   }
 
   /** Makes a backup exist, after all that it names is durable. @returns its number */
-  finish(manifest: Manifest): number {
-    const { dir, disk } = this
+  async finish(manifest: Manifest): Promise<number> {
+    await this.shelf.refresh()
+    const lost = storedIn(manifest).find((stored) => !this.has(stored))
+    if (lost) throw new MqError('busy', `${this.pathOf(lost)} was deleted during the backup: back up again`)
     const number = (this.numbers.at(-1) ?? 0) + 1
-    for (const name of [LOG, FILES]) disk.syncDirSync(`${dir}/${name}`)
-    replaceAloneSync(disk, this.manifestPathOf(number), sealed(manifest))
+    await this.shelf.commit(manifestKeyOf(number), sealed(manifest))
     return number
   }
 
@@ -129,69 +145,47 @@ export class BackupFolder {
    * @param unfinished a backup under way, whose files stay too
    * @returns the numbers of the deleted backups, and the bytes that are free now
    */
-  prune(keep: number, unfinished?: Unfinished): { readonly numbers: number[]; readonly bytes: number } {
-    const { dir, disk } = this
+  async prune(
+    keep: number,
+    unfinished?: Unfinished,
+  ): Promise<{ readonly numbers: number[]; readonly bytes: number }> {
+    const { shelf } = this
     const numbers = this.numbers.slice(0, -keep)
-    for (const number of numbers) disk.unlinkSync(this.manifestPathOf(number))
-    disk.syncDirSync(`${dir}/${MANIFESTS}`)
-    const begun = Object.values(unfinished ?? {}).flatMap((pieces) => pieces.map((each) => this.pathOf(each)))
-    const needed = new Set(begun)
-    if (!unfinished && disk.statSync(this.#unfinishedPath)) disk.unlinkSync(this.#unfinishedPath)
+    const isDone = !unfinished && shelf.sizeOf(UNFINISHED) !== undefined
+    await shelf.delete([...numbers.map(manifestKeyOf), ...(isDone ? [UNFINISHED] : [])])
+    const needed = new Set(Object.values(unfinished ?? {}).flatMap((pieces) => pieces.map(keyOf)))
     for (const number of this.numbers) {
-      const manifest = this.manifestOf(number)
-      for (const stored of manifest ? storedIn(manifest) : []) needed.add(this.pathOf(stored))
+      const manifest = await this.manifestOf(number)
+      for (const stored of manifest ? storedIn(manifest) : []) needed.add(keyOf(stored))
     }
-    return { numbers, bytes: this.#deleteAllBut(needed) }
-  }
-
-  /** @returns the bytes that are free now */
-  #deleteAllBut(needed: ReadonlySet<string>): number {
-    const { dir, disk } = this
-    const paths = [LOG, FILES].flatMap((name) =>
-      disk
-        .listSync(`${dir}/${name}`)
-        .filter((each) => /^(\d{20}-)?[0-9a-f]{64}$/.test(each))
-        .map((each) => `${dir}/${name}/${each}`),
+    const keys = [LOG, FILES].flatMap((dir) =>
+      shelf.namesIn(dir).flatMap((name) => (/^(\d{20}-)?[0-9a-f]{64}$/.test(name) ? `${dir}/${name}` : [])),
     )
-    let bytes = 0
-    for (const path of [this.#temporaryPath, ...paths]) {
-      const stat = needed.has(path) ? undefined : disk.statSync(path)
-      if (!stat) continue
-      disk.unlinkSync(path)
-      bytes += stat.sizeBytes
-    }
-    return bytes
-  }
-
-  get #unfinishedPath(): string {
-    return `${this.dir}/unfinished`
-  }
-
-  get #temporaryPath(): string {
-    return `${this.dir}/copy.tmp`
+    const unneeded = [SCRATCH, ...keys].filter((key) => !needed.has(key) && shelf.sizeOf(key) !== undefined)
+    const bytes = unneeded.reduce((sum, key) => sum + (shelf.sizeOf(key) ?? 0), 0)
+    await shelf.delete(unneeded)
+    return { numbers, bytes }
   }
 }
 
-/** The lock has a file and the folder `ternmq`. */
-function isOwnName(name: string): boolean {
-  return [MANIFESTS, LOG, FILES, 'ternmq'].includes(name) || /^(lock|unfinished|copy\.tmp|\.)/.test(name)
+function manifestKeyOf(number: number): string {
+  return `${MANIFESTS}/${String(number).padStart(NUMBER_DIGITS, '0')}`
 }
 
-function refusal(message: string): MqError {
-  return new MqError('invalidParameter', message)
+function keyOf(stored: Stored | Piece): string {
+  return 'from' in stored ? `${LOG}/${offsetName(stored.from)}-${stored.sha256}` : `${FILES}/${stored.sha256}`
 }
 
 /** A file of the backup whose name depends on its content. */
 export class NewFile {
   bytes = 0
-  readonly #disk: Disk
-  readonly #path: string
+  readonly #shelf: Shelf
   readonly #hash = createHash('sha256')
   #file: File | undefined
 
-  constructor(disk: Disk, path: string) {
-    this.#disk = disk
-    this.#path = path
+  constructor(shelf: Shelf) {
+    const { disk, path } = shelf.scratch
+    this.#shelf = shelf
     // after a failed sync, the same file might never become durable
     if (disk.statSync(path)) disk.unlinkSync(path)
     this.#file = disk.openSync(path, 'create')
@@ -203,12 +197,12 @@ export class NewFile {
     this.bytes += bytes.length
   }
 
-  /** Syncs the file and renames it. */
-  async keep<Kept extends Stored>(folder: BackupFolder, describe: (stored: Stored) => Kept): Promise<Kept> {
-    await this.#file?.datasync(true)
-    this.close()
-    const kept = describe({ bytes: this.bytes, sha256: this.#hash.digest('hex') })
-    this.#disk.renameSync(this.#path, folder.pathOf(kept))
+  /** Gives the file its name. @param describe can read it at `path` */
+  async keep<Kept extends Stored>(describe: (stored: Stored, path: string) => Kept): Promise<Kept> {
+    const kept = describe({ bytes: this.bytes, sha256: this.#hash.digest('hex') }, this.#shelf.scratch.path)
+    const file = this.#file
+    this.#file = undefined
+    if (file) await this.#shelf.keep(keyOf(kept), file)
     return kept
   }
 

@@ -1,8 +1,5 @@
 import { createHash } from 'node:crypto'
-import { errnoOf } from '../base/errors.ts'
-import { WornDisk } from '../base/host/worn/worn-disk.ts'
-import type { File } from '../base/host.ts'
-import { SILENT_LOG } from '../base/silent-log.ts'
+import { sideBySide } from '../base/side-by-side.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
 import type { LogBytes } from '../store/commit-log/whole-records.ts'
 import type { BackupFolder } from './backup-folder.ts'
@@ -42,7 +39,7 @@ export async function checkBackups(folder: BackupFolder, job: Job): Promise<Chec
   const uses = new Map<string, Use>()
   let newest: Manifest | undefined
   for (const number of numbers) {
-    const manifest = folder.manifestOf(number)
+    const manifest = await folder.manifestOf(number)
     if (manifest) {
       newest = manifest
       addUses(uses, folder, { manifest, number })
@@ -53,10 +50,15 @@ export async function checkBackups(folder: BackupFolder, job: Job): Promise<Chec
   }
   const checkedBytes = bytesIn([...uses.values()].map(({ stored }) => stored))
   job.begin('checking', checkedBytes)
-  for (const use of uses.values()) {
-    const problem = await readStored({ folder, job }, use.stored, { fileBytes: use.fileBytes })
+  const results = await sideBySide([...uses.values()], folder.shelf.streams, async (use) => ({
+    use,
+    problem: await readStored({ folder, job }, use.stored, { fileBytes: use.fileBytes }),
+  }))
+  await folder.shelf.refresh()
+  const left = folder.numbers
+  for (const { problem, use } of results) {
     // a backup that runs meanwhile deletes the oldest one
-    const users = problem === undefined ? [] : use.numbers.filter((each) => folder.numbers.includes(each))
+    const users = problem === undefined ? [] : use.numbers.filter((each) => left.includes(each))
     if (problem !== undefined && users.length > 0) problems.push(problem)
     for (const number of users) damaged.add(number)
   }
@@ -94,38 +96,38 @@ export async function readStored(
 ): Promise<string | undefined> {
   const path = folder.pathOf(stored)
   const what = `${path} (${'from' in stored ? `log offsets ${stored.from} to ${stored.end}` : stored.path})`
-  let file: File
-  try {
-    file = new WornDisk(folder.disk, SILENT_LOG).openSync(path, 'read')
-  } catch (error) {
-    if (errnoOf(error) !== 'ENOENT') throw error
-    return `${what} is missing`
+  if (folder.sizeOf(stored) === undefined) return `${what} is missing`
+  const hash = createHash('sha256')
+  let bytes = 0
+  for await (const chunk of folder.chunksOf(stored, job)) {
+    hash.update(chunk)
+    how.take?.(chunk, bytes)
+    bytes += chunk.length
   }
-  try {
-    const hash = createHash('sha256')
-    let bytes = 0
-    for await (const chunk of job.chunksOf(file, stored.bytes)) {
-      hash.update(chunk)
-      how.take?.(chunk, bytes)
-      bytes += chunk.length
-    }
-    if (bytes < stored.bytes) return `${what} has only ${bytes} of ${stored.bytes} bytes`
-    if (hash.digest('hex') === stored.sha256) return undefined
-    const places = 'from' in stored && how.fileBytes ? damagedPlaces(file, stored, how.fileBytes) : []
-    return `${what} does not match its checksum${places.length > 0 ? `: ${places.join('; ')}` : ''}`
-  } finally {
-    file.closeSync()
-  }
+  if (bytes < stored.bytes) return `${what} has only ${bytes} of ${stored.bytes} bytes`
+  if (hash.digest('hex') === stored.sha256) return undefined
+  const places =
+    'from' in stored && how.fileBytes
+      ? await damagedPlaces(folder.chunksOf(stored, job), stored, how.fileBytes)
+      : []
+  return `${what} does not match its checksum${places.length > 0 ? `: ${places.join('; ')}` : ''}`
 }
 
 /** Finds the records of a piece that were whole when they were copied, and are not now. */
-function damagedPlaces(file: File, piece: Piece, fileBytes: number): string[] {
+async function damagedPlaces(
+  chunks: AsyncIterable<Buffer>,
+  piece: Piece,
+  fileBytes: number,
+): Promise<string[]> {
+  const content = Buffer.alloc(piece.bytes)
+  let at = 0
+  for await (const chunk of chunks) at += chunk.copy(content, at)
   const end = piece.from + piece.bytes
   const bytes: LogBytes = {
     fileBytes,
     has: (offset) => offset < end,
     startOf: (offset) => offset - (offset % fileBytes),
-    readSync: (target, offset) => file.readSync(target, offset - piece.from),
+    readSync: (target, offset) => content.subarray(offset - piece.from).copy(target),
   }
   const places: string[] = []
   const passes = ({ from, reason }: { from: number; reason: string }): boolean => {

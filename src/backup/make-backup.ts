@@ -1,15 +1,13 @@
 import { resolve } from 'node:path'
-import { errnoOf, isDiskFull, MqError, messageOf } from '../base/errors.ts'
+import { errnoOf, MqError, messageOf } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
 import { pushAll } from '../base/lists.ts'
-import type { LockedDisk } from '../base/locked-disk.ts'
 import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
 import { logEndOf } from '../store/segments/segment-files.ts'
-import { BackupFolder } from './backup-folder.ts'
+import { BackupFolder, type BackupPlace } from './backup-folder.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import { alignCuts, type Cuts, maySplitCommit, revisionsOf } from './common-cut.ts'
-import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
 import {
   bytesIn,
@@ -32,16 +30,17 @@ import { isIncomplete, refuseNested, type Source, sourcesOf } from './store-layo
 /** How often all stores get a cut, while the cuts do not fit together. */
 const ROUNDS_MAX = 10
 
+/** The settings whose files have no secret. A file of certificates can have their key. */
+const PUBLIC_FILES = ['kvConfigPath']
+
 const SPLIT_COMMIT =
   'a restore can have a part of a Kafka transaction: the shards changed too fast for a common cut. Stop the transactional producers, and back up again'
 
-export interface BackupOrder {
+export interface BackupOrder extends BackupPlace {
   /** Settings of the broker. */
   readonly config: BackupSettings
   /** The file that they come from. */
   readonly configFile: string | undefined
-  /** The folder of the backups. */
-  readonly dir: string
   /** Number of backups that stay, with the new one. */
   readonly keep: number
 }
@@ -75,33 +74,7 @@ export async function makeBackup(host: Host, job: Job, order: BackupOrder): Prom
       'notFound',
       `there is no store in ${resolve(config.storePathRootDir)}: give the settings of the broker with -c, or --store-path-root-dir`,
     )
-  const locked = await takeFolder(host, dir)
-  try {
-    return await new BackupRun(host, job, order, new BackupFolder(locked, dir)).run(beganMs)
-  } finally {
-    locked.release()
-  }
-}
-
-/**
- * Creates and locks the folder of the backups. Nothing may be deleted without the lock, so a lower `keep` does
- * not help on a disk that has no room for it.
- * @throws MqError; the disk's error
- */
-async function takeFolder(host: Host, dir: string): Promise<LockedDisk> {
-  const folder = new BackupFolder(host.disk, dir)
-  try {
-    folder.prepare()
-    return await lockFolder(host, dir, `another backup is writing to ${dir}: wait until it has ended`)
-  } catch (cause) {
-    if (!isDiskFull(cause)) throw cause
-    const rest = folder.numbers.length > 1 ? '. With 64 KiB free, a lower --keep can delete old backups' : ''
-    throw new MqError(
-      'notWritable',
-      `the disk of ${dir} has no space even for a lock (${messageOf(cause)}). Nothing was copied or deleted. Free space on that disk${rest}`,
-      { cause },
-    )
-  }
+  return BackupFolder.during(host, order, (folder) => new BackupRun(host, job, order, folder).run(beganMs))
 }
 
 /** One backup, from the lock of its folder on. */
@@ -113,33 +86,40 @@ class BackupRun {
   readonly #problems: string[] = []
   /** Paths of the files that this run has written. */
   readonly #copied = new Set<string>()
-  readonly #unfinished: Record<string, readonly (Piece | SegmentFile)[]>
+  /** See `Manifest.leftOut`. */
+  readonly #leftOut = new Set<string>()
+  #unfinished: Record<string, readonly (Piece | SegmentFile)[]> = {}
 
   constructor(host: Host, job: Job, order: BackupOrder, folder: BackupFolder) {
     this.#host = host
     this.#job = job
     this.#order = order
     this.#folder = folder
-    this.#unfinished = { ...folder.readUnfinished() }
   }
 
   async run(beganMs: number): Promise<BackupResult> {
     const { config, keep } = this.#order
     const folder = this.#folder
-    const previous = this.#previous()
+    this.#unfinished = { ...(await folder.readUnfinished()) }
+    const previous = await this.#previous()
     const backups = await this.#checkedStores(previous)
     // a lower `keep` is how an operator makes room on a full disk. A damaged backup must not count
     const isOverfull = folder.numbers.length > keep && this.#problems.length === 0
-    const early = isOverfull ? folder.prune(keep, this.#unfinished) : { numbers: [], bytes: 0 }
+    const early = isOverfull ? await folder.prune(keep, this.#unfinished) : { numbers: [], bytes: 0 }
     const stores = await this.#saveStores(backups, previous)
     for (const { problems } of backups.values()) pushAll(this.#problems, problems)
     const manifest: Manifest = {
-      ...{ format: formatOf(stores), beganMs, storePathCommitLog: config.storePathCommitLog },
+      ...{
+        format: formatOf(stores, folder.shelf.takesSecrets),
+        beganMs,
+        storePathCommitLog: config.storePathCommitLog,
+      },
       ...{ storePathRootDir: resolve(config.storePathRootDir), stores },
       settingFiles: await this.#saveSettingFiles(),
+      ...(!folder.shelf.takesSecrets && { leftOut: [...this.#leftOut] }),
     }
-    const number = folder.finish(manifest)
-    const late = folder.prune(keep)
+    const number = await folder.finish(manifest)
+    const late = await folder.prune(keep)
     const deleted = { numbers: [...early.numbers, ...late.numbers], bytes: early.bytes + late.bytes }
     const all = new Map(storedIn(manifest).map((stored) => [folder.pathOf(stored), stored]))
     const copiedBytes = bytesIn(
@@ -191,9 +171,9 @@ class BackupRun {
   }
 
   /** The newest backup that can be read. */
-  #previous(): Manifest | undefined {
+  async #previous(): Promise<Manifest | undefined> {
     for (const number of this.#folder.numbers.toReversed()) {
-      const manifest = this.#folder.manifestOf(number)
+      const manifest = await this.#folder.manifestOf(number)
       if (manifest) return manifest
       this.#problems.push(`${this.#folder.manifestPathOf(number)} is damaged: that backup cannot be restored`)
     }
@@ -211,14 +191,14 @@ class BackupRun {
     const backups = new Map<string, StoreBackup>()
     for (const source of sourcesOf(disk, config)) {
       if (this.#isArriving(source, previous)) continue
-      const onCopied = (stored: Stored, all?: readonly (Piece | SegmentFile)[]): void => {
+      const onCopied = async (stored: Stored, all?: readonly (Piece | SegmentFile)[]): Promise<void> => {
         this.#copied.add(this.#folder.pathOf(stored))
         if (!all) return
         this.#unfinished['from' in stored ? source.dir : `${source.dir}/segments`] = all
-        this.#folder.noteUnfinished(this.#unfinished)
+        await this.#folder.noteUnfinished(this.#unfinished)
       }
       const backup = new StoreBackup(
-        { disk, folder: this.#folder, job: this.#job, files: config.files, onCopied },
+        { disk, folder: this.#folder, job: this.#job, files: config.files, leftOut: this.#leftOut, onCopied },
         source,
       )
       await backup.check()
@@ -256,8 +236,12 @@ class BackupRun {
     const named = Object.entries({ configFile, ...config.namedFiles }).flatMap(([setting, paths]) =>
       [paths].flat().map((path) => ({ setting, path })),
     )
-    for (const { path, setting } of named) {
-      const file = path === '' ? undefined : this.#open(setting, path)
+    for (const { path, setting } of named.filter((each) => each.path !== '')) {
+      if (!this.#folder.shelf.takesSecrets && !PUBLIC_FILES.includes(setting)) {
+        this.#leftOut.add(resolve(path))
+        continue
+      }
+      const file = this.#open(setting, path)
       if (!file) continue
       try {
         const source = { path, file, bytes: file.sizeSync() }

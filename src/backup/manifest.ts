@@ -116,17 +116,25 @@ export interface Manifest {
   readonly storePathCommitLog: string
   readonly stores: readonly SavedStore[]
   readonly settingFiles: readonly SettingFile[]
+  /** Only in a bucket: where the files are that can have secrets. */
+  readonly leftOut?: readonly string[]
 }
 
 /** The lowest format that has all of these stores, so that older programs restore what they can. */
-export function formatOf(stores: readonly SavedStore[]): number {
+export function formatOf(stores: readonly SavedStore[], hasSecrets: boolean): number {
   const isNew = ({ log, segments }: SavedStore): boolean =>
     segments !== undefined || (log?.pieces ?? []).some(({ batchedMessages }) => batchedMessages !== undefined)
-  const isTiered = ({ files, segments }: SavedStore): boolean =>
-    files.some(({ path }) => path === SEAT_FILE.path) ||
-    (segments?.list.segments ?? []).some(({ object }) => object !== undefined)
-  if (stores.some(isTiered)) return BACKUP_FORMAT
+  if (!hasSecrets || isTiered({ stores })) return BACKUP_FORMAT
   return stores.some(isNew) ? 2 : 1
+}
+
+/** Whether a store uses tiered storage. */
+export function isTiered({ stores }: Pick<Manifest, 'stores'>): boolean {
+  return stores.some(
+    ({ files, segments }) =>
+      files.some(({ path }) => path === SEAT_FILE.path) ||
+      segments?.list.segments.some(({ object }) => object !== undefined),
+  )
 }
 
 export function sha256Of(bytes: Buffer): string {

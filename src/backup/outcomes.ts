@@ -5,7 +5,7 @@ import type { BackupOutcome } from './backup-command.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { CheckResult } from './check-backup.ts'
 import type { BackupResult } from './make-backup.ts'
-import { bytesIn, type Manifest, messagesIn, piecesIn, segmentsIn, storedIn } from './manifest.ts'
+import { bytesIn, isTiered, type Manifest, messagesIn, piecesIn, segmentsIn, storedIn } from './manifest.ts'
 import type { RestoreOrder, RestoreResult } from './restore-backup.ts'
 
 export function backupOutcome(clock: Clock, dir: string, result: BackupResult): BackupOutcome {
@@ -14,9 +14,14 @@ export function backupOutcome(clock: Clock, dir: string, result: BackupResult): 
   const lines = [
     `Backup ${number} in ${dir} is complete: ${contentText(manifest)}.`,
     `Copied ${sizeText(copiedBytes)}, and kept ${sizeText(keptBytes)} that the folder had already.`,
-    outside.length > 0
-      ? `It includes ${outside.join(', ')}.`
-      : 'It includes no settings file: give that with -c.',
+    ...(outside.length > 0 ? [`It includes ${outside.join(', ')}.`] : []),
+    ...(outside.length > 0 || manifest.leftOut ? [] : ['It includes no settings file: give that with -c.']),
+    ...(manifest.leftOut?.length
+      ? [`A bucket gets no secrets. Keep your own copies of ${manifest.leftOut.join(', ')}.`]
+      : []),
+    ...(isTiered(manifest)
+      ? ['Older messages are only in the bucket of tiered storage, and expire there.']
+      : []),
     ...(deleted.numbers.length > 0
       ? [`Deleted backup ${deleted.numbers.join(', ')}, which freed ${sizeText(deleted.bytes)}.`]
       : []),
@@ -28,11 +33,11 @@ export function backupOutcome(clock: Clock, dir: string, result: BackupResult): 
   return { lines, record, problems, knownProblems }
 }
 
-export function listOutcome(clock: Clock, folder: BackupFolder): BackupOutcome {
+export async function listOutcome(clock: Clock, folder: BackupFolder): Promise<BackupOutcome> {
   const [lines, problems, backups]: [string[], string[], object[]] = [[], [], []]
   let newest: Manifest | undefined
   for (const number of folder.requireNumbers()) {
-    const manifest = folder.manifestOf(number)
+    const manifest = await folder.manifestOf(number)
     if (!manifest) problems.push(`${folder.manifestPathOf(number)} is damaged`)
     else {
       lines.push(
@@ -78,7 +83,16 @@ export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: R
           `The log was in ${manifest.storePathCommitLog}, and is in the store now: remove storePathCommitLog from the settings.`,
         ]
       : []),
-    ...startAdvice(manifest, config.storeAt('').commitLogFileBytes),
+    ...(manifest.leftOut?.length ? [`The backup does not have ${manifest.leftOut.join(', ')}.`] : []),
+    ...startAdvice(
+      manifest.stores.map((store) => ({ ...store, isRaftMember: store.raftTerm !== undefined })),
+      config,
+    ),
+    ...(isTiered(manifest)
+      ? [
+          'This store needs tieredStoreUrl as before, and only reads that bucket. If the original is gone, run: ternmq tier take-over',
+        ]
+      : []),
     ...warnings,
   ]
   const record = {
@@ -90,8 +104,15 @@ export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: R
   return { lines, record, problems, knownProblems }
 }
 
-function startAdvice({ stores }: Manifest, setFileBytes: number): string[] {
-  const shards = stores.filter(({ dir }) => /^shard-\d+$/.test(dir)).length
+interface RestoredStore {
+  readonly dir: string
+  readonly log?: { readonly fileBytes: number } | undefined
+  readonly isRaftMember: boolean
+}
+
+export function startAdvice(stores: readonly RestoredStore[], config: RestoreOrder['config']): string[] {
+  const setFileBytes = config.storeAt('').commitLogFileBytes
+  const shards = new Set(stores.flatMap(({ dir }) => /^shard-\d+/.exec(dir)?.[0] ?? [])).size
   const hasGaps = stores.some(({ dir }) => Number(/^shard-(\d+)/.exec(dir)?.[1]) >= shards)
   const hasReplicas = stores.some(({ dir }) => dir.includes('replica'))
   const fileBytes = stores.find(({ log }) => log?.fileBytes)?.log?.fileBytes ?? setFileBytes
@@ -101,7 +122,7 @@ function startAdvice({ stores }: Manifest, setFileBytes: number): string[] {
     hasReplicas
       ? 'Start with --replicas as before. The first member has the messages, and the others copy them.'
       : '',
-    !hasReplicas && stores.some(({ raftTerm }) => raftTerm !== undefined)
+    !hasReplicas && stores.some(({ isRaftMember }) => isRaftMember)
       ? 'This store begins a new Raft group: start all other members with empty folders. If the old group still works, do not use this store: start the member with an empty folder. If only one member is left, its store is probably newer than this one: see ternmq broker recover.'
       : '',
   ].filter((line) => line !== '')
@@ -113,6 +134,7 @@ function summaryOf(clock: Clock, number: number, manifest: Manifest): object {
     ...{ number, began: isoText(clock.localTime(beganMs), beganMs), beganMs },
     ...{ messages: messagesIn(piecesIn(manifest)), bytes: bytesIn(storedIn(manifest)) },
     ...{ storePathRootDir, storePathCommitLog, settingFiles: settingFiles.map(({ path }) => path) },
+    leftOut: manifest.leftOut,
     segments: segmentsIn(manifest).length,
     stores: manifest.stores.flatMap(({ brokerName, dir, log, raftGroup, raftTerm }) =>
       log

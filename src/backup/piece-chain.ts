@@ -12,7 +12,7 @@ interface Parts {
   readonly folder: BackupFolder
   readonly job: Job
   /** Called after each new piece, with all pieces. */
-  readonly onCopied: (pieces: readonly Piece[], piece: Piece) => void
+  readonly onCopied: (pieces: readonly Piece[], piece: Piece) => Promise<void>
 }
 
 /** The pieces of one log that a backup has so far, ascending. */
@@ -62,7 +62,7 @@ export class PieceChain {
         const guard = this.pieces.some(({ from }) => from > at) ? undefined : before?.tail
         const piece = await new PieceCopy({ ...this.#parts, log }, at, guard).run(range.end)
         this.pieces = [...this.pieces, piece].sort((one, other) => one.from - other.from)
-        onCopied(this.pieces, piece)
+        await onCopied(this.pieces, piece)
         at = piece.end
       }
     }

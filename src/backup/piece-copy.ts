@@ -53,7 +53,7 @@ export class PieceCopy {
     try {
       const end = await this.#walk(file, limit)
       await this.#write(file)
-      return await file.keep(folder, (stored) => ({
+      return await file.keep((stored) => ({
         ...{ from: this.#from, end, ...stored, records: this.#records, damage: this.#damage },
         ...{ head: this.#head, tail: this.#tail },
         ...(this.#batchedMessages !== undefined && { batchedMessages: this.#batchedMessages }),

@@ -1,7 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { firstFew } from '../base/written/first-few.ts'
-import { BackupFolder } from './backup-folder.ts'
+import { BackupFolder, type BackupPlace } from './backup-folder.ts'
 import { readStored } from './check-backup.ts'
 import type { Job } from './job.ts'
 import { damageIn, shortLogsIn } from './make-backup.ts'
@@ -11,9 +11,7 @@ import { type Content, presenceOf, type RestoreSource } from './restore-source.t
 import { RestoreTarget } from './restore-target.ts'
 import { refuseNested } from './store-layout.ts'
 
-export interface RestoreOrder extends RunOrder {
-  /** The folder of the backups. */
-  readonly dir: string
+export interface RestoreOrder extends RunOrder, BackupPlace {
   /** Undefined for the newest. */
   readonly number: number | undefined
 }
@@ -32,8 +30,8 @@ export interface RestoreResult extends Restored {
  */
 export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): Promise<RestoreResult> {
   const { config, configFile, dir } = order
-  const folder = new BackupFolder(host.disk, dir)
-  const { manifest, number } = chosen(folder, order.number)
+  const folder = await BackupFolder.open(host, order)
+  const { manifest, number } = await chosen(folder, order.number)
   refuseNested(host.disk, config, dir)
   const dirs = manifest.stores.map((store) => store.dir)
   const target = new RestoreTarget(config, dirs, configFile)
@@ -56,11 +54,11 @@ function sourceOf(folder: BackupFolder, job: Job, { settingFiles, stores }: Mani
     all.map((saved): Saved & Content => ({
       ...saved,
       bytes: saved.bytes,
-      presence: presenceOf(folder.disk.statSync(folder.pathOf(saved))?.sizeBytes, saved.bytes),
+      presence: presenceOf(folder.sizeOf(saved), saved.bytes),
       read: (take) => readStored({ folder, job }, saved, { fileBytes, take }),
     }))
   return {
-    streams: 1,
+    streams: folder.shelf.streams,
     settingFiles: readable(settingFiles),
     stores: stores.map(({ dir, files, log, segments }) => ({
       dir,
@@ -74,7 +72,10 @@ function sourceOf(folder: BackupFolder, job: Job, { settingFiles, stores }: Mani
 }
 
 /** @throws MqError notFound, storeUnreadable */
-function chosen(folder: BackupFolder, wanted: number | undefined): { number: number; manifest: Manifest } {
+async function chosen(
+  folder: BackupFolder,
+  wanted: number | undefined,
+): Promise<{ number: number; manifest: Manifest }> {
   const numbers = folder.requireNumbers()
   const number = wanted ?? numbers.at(-1) ?? 0
   if (!numbers.includes(number))
@@ -82,7 +83,7 @@ function chosen(folder: BackupFolder, wanted: number | undefined): { number: num
       'notFound',
       `${folder.dir} has no backup ${number}, only ${firstFew(numbers.toReversed().map(String)).join(', ')}`,
     )
-  const manifest = folder.manifestOf(number)
+  const manifest = await folder.manifestOf(number)
   if (manifest) return { number, manifest }
   throw new MqError(
     'storeUnreadable',

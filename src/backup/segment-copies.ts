@@ -23,7 +23,7 @@ interface Parts {
   readonly folder: BackupFolder
   readonly job: Job
   /** Called after each new file, with all files if an unfinished backup needs their list. */
-  readonly onCopied: (files: readonly SegmentFile[] | undefined, file: SegmentFile) => void
+  readonly onCopied: (files: readonly SegmentFile[] | undefined, file: SegmentFile) => Promise<void>
 }
 
 /** The segments of one store that a backup has so far. A segment never changes, so its name identifies it. */
@@ -91,14 +91,14 @@ export class SegmentCopies {
     const [path, directoryPath] = pathsOf(entry)
     if (directoryPath === undefined) return this.#copyRemote(entry, path)
     if (!this.#files.has(path)) {
-      const file = await this.#copyFile(this.#find(entry), path, entry.bytes)
+      const file = await this.#copyFile(this.#find(entry), path, entry.bytes, entry)
       if (file.bytes < entry.bytes && !this.#isNamed(entry)) return false
-      this.#add({ ...file, fault: this.#faultOf(entry, file) })
+      await this.#add(file)
     }
     const original = runsPath(this.#parts.place.rootDir, entry.name)
     // it needs no check: a start replaces a bad one from its segment
     if (!this.#files.has(directoryPath))
-      this.#add(await this.#copyFile(original, directoryPath, entry.directoryBytes))
+      await this.#add(await this.#copyFile(original, directoryPath, entry.directoryBytes))
     return true
   }
 
@@ -117,7 +117,7 @@ export class SegmentCopies {
     })
     const file = { path, ...stored, fault: isIntact ? undefined : 'only the bucket describes this segment' }
     this.#files.set(path, file)
-    if (isNew) this.#parts.onCopied(undefined, file)
+    if (isNew) await this.#parts.onCopied(undefined, file)
     return true
   }
 
@@ -136,19 +136,28 @@ export class SegmentCopies {
     return paths.find((path) => held.get(path) ?? disk.statSync(path)) ?? (paths[0] as string)
   }
 
-  #add(file: SegmentFile): void {
+  #add(file: SegmentFile): Promise<void> {
     this.#files.set(file.path, file)
-    this.#parts.onCopied([...this.#files.values()], file)
+    return this.#parts.onCopied([...this.#files.values()], file)
   }
 
   /** The copy is short if the file is missing, or is deleted meanwhile. */
-  async #copyFile(original: string, path: string, bytes: number): Promise<SegmentFile> {
+  async #copyFile(
+    original: string,
+    path: string,
+    bytes: number,
+    checked?: ManifestEntry,
+  ): Promise<SegmentFile> {
     const { folder, job } = this.#parts
     const readSync = (target: Buffer, at: number): number => this.#read(original, target, at)
     const copy = folder.create()
     try {
       for await (const chunk of job.chunksOf({ readSync }, bytes)) copy.add(chunk)
-      return await copy.keep(folder, (stored) => ({ path, ...stored }))
+      return await copy.keep((stored, copyPath) => ({
+        path,
+        ...stored,
+        fault: checked && this.#faultOf(checked, copyPath),
+      }))
     } finally {
       copy.close()
     }
@@ -171,12 +180,12 @@ export class SegmentCopies {
   }
 
   /** Checks the copy, because a second read of the original could return other bytes. */
-  #faultOf(entry: ManifestEntry, file: SegmentFile): string | undefined {
-    const { disk, folder, place } = this.#parts
+  #faultOf(entry: ManifestEntry, copyPath: string): string | undefined {
+    const { disk, place } = this.#parts
     const segments = new OfflineSegments(disk, place, {
       entries: [entry],
       deletedTopics: deletedTopicsIn(disk, place.rootDir),
-      pathOf: () => folder.pathOf(file),
+      pathOf: () => copyPath,
     })
     try {
       const [segment] = segments.all

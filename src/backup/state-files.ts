@@ -125,7 +125,7 @@ export async function saveFile(
   const copy = folder.create()
   try {
     for await (const chunk of job.chunksOf(file, bytes)) copy.add(chunk)
-    return { stored: await copy.keep(folder, (stored) => stored), isNew: true }
+    return { stored: await copy.keep((stored) => stored), isNew: true }
   } finally {
     copy.close()
   }

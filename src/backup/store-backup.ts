@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
@@ -46,8 +47,10 @@ export interface StoreBackupParts {
   readonly folder: BackupFolder
   readonly job: Job
   readonly files: FileCatalogue
+  /** Gets the paths of the secrets that the folder does not take. */
+  readonly leftOut: Set<string>
   /** Called with each file that is new in the backup. For a piece or a segment, `all` has those of its kind so far. */
-  readonly onCopied: (stored: Stored, all?: readonly (Piece | SegmentFile)[]) => void
+  readonly onCopied: (stored: Stored, all?: readonly (Piece | SegmentFile)[]) => Promise<void>
 }
 
 /** A store at one moment. */
@@ -277,12 +280,21 @@ export class StoreBackup {
     }
   }
 
+  #leavesOut(path: string): boolean {
+    const { files, folder, leftOut } = this.#parts
+    const isLeftOut = !folder.shelf.takesSecrets && files.isSecret(path)
+    // a start creates some of them again, so an operator need not keep those
+    if (isLeftOut && files.find(path)?.rules.repairedFrom !== 'scratch')
+      leftOut.add(resolve(this.#settings.rootDir, path))
+    return isLeftOut
+  }
+
   /** Copies the files and closes them. */
   async #save(files: readonly OpenFile[]): Promise<SavedFile[]> {
     const saved: SavedFile[] = []
     try {
       this.#parts.job.begin('copying tables', 2 * files.reduce((sum, { bytes }) => sum + bytes, 0))
-      for (const each of files) {
+      for (const each of files.filter(({ path }) => !this.#leavesOut(path))) {
         const path = `${this.#settings.rootDir}/${each.path}`
         const check = this.#parts.files.find(each.path)?.rules.check
         if (check && !runToEnd(check(this.#worn, path)) && this.#worn.statSync(path)) {
@@ -296,7 +308,7 @@ export class StoreBackup {
         if (each.fault === undefined && this.#worn.hasLost(path, 0, each.bytes))
           this.problems.push(`${path} has a page that the disk cannot read. The backup has zeros there`)
         else if (fault) this.problems.push(`${path} is damaged: ${fault}`)
-        if (isNew) this.#parts.onCopied(stored)
+        if (isNew) await this.#parts.onCopied(stored)
         saved.push({ path: each.path, ...stored })
       }
       return saved

@@ -113,9 +113,11 @@ export function refuseIncomplete(disk: Disk, rootDir: string): void {
 
 /**
  * Refuses a folder of backups that is in a folder of the store, or contains one.
+ * @param backupDir see `BackupPlace.dir`
  * @throws MqError invalidParameter
  */
 export function refuseNested(disk: Disk, config: BackupSettings, backupDir: string): void {
+  if (backupDir === '') return
   const real = (path: string): string => `${(disk.realPathSync?.(resolve(path)) ?? path).replace(/\/$/, '')}/`
   const backups = real(backupDir)
   const dirs = [config.storePathRootDir, ...allLogDirs(config.storeAt(''))]

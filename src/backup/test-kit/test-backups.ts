@@ -17,6 +17,7 @@ import { testSettings } from '../../store/test-kit/test-store.ts'
 import { BackupFolder } from '../backup-folder.ts'
 import type { BackupSettings } from '../backup-settings.ts'
 import { type CheckResult, checkBackups } from '../check-backup.ts'
+import { DiskShelf } from '../disk-shelf.ts'
 import { Job } from '../job.ts'
 import { type BackupOrder, type BackupResult, makeBackup } from '../make-backup.ts'
 import { type RestoreOrder, type RestoreResult, restoreBackup } from '../restore-backup.ts'
@@ -70,7 +71,7 @@ export class TestMachine {
   }
 
   get folder(): BackupFolder {
-    return new BackupFolder(this.disk, BACKUPS)
+    return new BackupFolder(new DiskShelf(this.disk, BACKUPS))
   }
 
   /** A broker with the topic `t`. */
@@ -96,8 +97,8 @@ export class TestMachine {
     return makeBackup({ ...this.host, disk }, job, { ...usual, ...order })
   }
 
-  check(): Promise<CheckResult> {
-    return checkBackups(this.folder, this.#quietJob)
+  check(folder: BackupFolder = this.folder): Promise<CheckResult> {
+    return checkBackups(folder, this.#quietJob)
   }
 
   restore(rootDir: string, order: Partial<RestoreOrder> = {}): Promise<RestoreResult> {

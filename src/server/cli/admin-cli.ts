@@ -21,6 +21,7 @@ import { addBackupCommands } from './backup-commands.ts'
 import { addDashboardCommand } from './dashboard-command.ts'
 import { addMcpCommand } from './mcp-command.ts'
 import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
+import { addTierCommands } from './tier-commands.ts'
 
 /** Behind npx or timeout, one Ctrl+C arrives twice. Only a later one ends the command at once. */
 const ECHO_MS = 500
@@ -45,6 +46,7 @@ export async function addAdminCli(
   for (const addCommand of [addDashboardCommand, addMcpCommand])
     addCommand(program, environment, () => securityOf(process.env))
   addBackupCommands(program, environment)
+  addTierCommands(program, environment)
 }
 
 function processEnvironment(): CliEnvironment {

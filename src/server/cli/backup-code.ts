@@ -1,78 +1,123 @@
-// The entry of the bundle for `ternmq backup` and `ternmq restore` (scripts/bundle-commands.mjs).
+// The entry of the bundle for `ternmq backup`, `ternmq restore` and `ternmq tier` (scripts/bundle-commands.mjs).
 
-import type { BackupCommand, BackupOutcome, BackupTerminal } from '../../backup/backup-command.ts'
-import { BackupFolder } from '../../backup/backup-folder.ts'
+import { tmpdir } from 'node:os'
+import { fileURLToPath } from 'node:url'
+import type {
+  BackupCommand,
+  BackupOutcome,
+  BackupTerminal,
+  OfflineCommand,
+} from '../../backup/backup-command.ts'
+import { BackupFolder, type BackupPlace } from '../../backup/backup-folder.ts'
 import { checkBackups } from '../../backup/check-backup.ts'
 import { Job } from '../../backup/job.ts'
 import { makeBackup } from '../../backup/make-backup.ts'
 import { backupOutcome, checkOutcome, listOutcome, restoreOutcome } from '../../backup/outcomes.ts'
 import { restoreBackup } from '../../backup/restore-backup.ts'
+import type { Bucket, OpenBucket } from '../../base/bucket.ts'
 import { errnoOf, isDiskFull, MqError, messageOf } from '../../base/errors.ts'
+import { realBuckets } from '../../base/host/real/buckets/open-bucket.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
+import { withSlashes } from '../../base/host/real/slashes.ts'
 import type { Host } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
+import type { LiveConfig } from '../config/live-config.ts'
 import { loadConfig } from '../config/load-config.ts'
-import { ownerAdvice, refuseRoot } from './backup-owners.ts'
+import { bucketSettingsOf } from '../config/tier-settings.ts'
+import { refuseRoot, withOwnerAdvice } from './backup-owners.ts'
 import { backupSettingsOf } from './backup-settings.ts'
+import { runTierCommand, type ToolParts } from './tier-runs.ts'
 
 /** What holds after a command has stopped halfway. */
-const AFTERMATH: Readonly<Record<BackupCommand['kind'], string>> = {
+const AFTERMATH: Readonly<Record<OfflineCommand['kind'], string>> = {
   backup: 'The earlier backups are intact, and the next one continues with what was copied',
   restore: 'The restore is not finished: run it again',
   check: 'The check is not finished',
+  replace: 'The restore is not finished: run it again',
+  'take-over': 'The take-over is not finished: run it again',
+  verify: 'The check is not finished',
   list: 'The list is not complete',
 }
 
 /** @throws MqError */
 export async function runBackupCommand(
-  command: BackupCommand,
+  command: OfflineCommand,
   terminal: BackupTerminal,
 ): Promise<BackupOutcome> {
   // other users of this machine may read neither messages nor secrets
   process.umask(0o077)
   const host = realHost(SILENT_LOG)
   const job = new Job({ ...terminal, clock: host.clock, bytesPerSecond: command.bytesPerSecond })
+  const [open, buckets] = [realBuckets(process.env, host), new Set<Bucket>()]
+  const openBucket: OpenBucket = (settings, folder) => {
+    const bucket = open(settings, folder)
+    buckets.add(bucket)
+    return bucket
+  }
+  const parts = { host, job, openBucket, notify: terminal.notify }
   try {
-    return await run(host, job, command)
+    return await ('place' in command
+      ? run(parts, command)
+      : runTierCommand(parts, await configOf(host, command), command))
   } catch (cause) {
-    if (errnoOf(cause) === undefined && !terminal.signal.aborted) throw cause
-    if (errnoOf(cause) === 'EACCES')
-      throw new MqError(
-        'notWritable',
-        `${messageOf(cause)}. Run this command as the user of the broker, and give that user the folders of the store and of the backups (chown -R)`,
-        { cause },
-      )
-    if (errnoOf(cause) === 'ENOTDIR')
-      throw new MqError(
-        'badSetting',
-        `${messageOf(cause)}. A part of this path is a file: give folders for the store, its log and the backups`,
-        { cause },
-      )
-    const fewer = command.kind === 'backup' ? ', or use a lower --keep' : ''
-    const advice = isDiskFull(cause) ? ` Free space on that disk${fewer}.` : ''
-    throw new MqError('notWritable', `${messageOf(cause)}.${advice} ${AFTERMATH[command.kind]}`, { cause })
+    throw errnoOf(cause) === undefined && !terminal.signal.aborted ? cause : explained(cause, command)
+  } finally {
+    for (const bucket of buckets) bucket.close()
   }
 }
 
-async function run(host: Host, job: Job, command: BackupCommand): Promise<BackupOutcome> {
-  const { clock, disk } = host
-  const { configFile: file, dir, flags } = command
+function explained(cause: unknown, command: OfflineCommand): MqError {
+  if (errnoOf(cause) === 'EACCES')
+    return new MqError(
+      'notWritable',
+      `${messageOf(cause)}. Run this command as the user of the broker, and give that user the folders of the store and of the backups (chown -R)`,
+      { cause },
+    )
+  if (errnoOf(cause) === 'ENOTDIR')
+    return new MqError(
+      'badSetting',
+      `${messageOf(cause)}. A part of this path is a file: give folders for the store, its log and the backups`,
+      { cause },
+    )
+  const other =
+    'isUrl' in command && command.isUrl ? `, or replace ${tmpdir()} with TMPDIR` : ', or use a lower --keep'
+  const fewer = command.kind === 'backup' ? other : ''
+  const advice = isDiskFull(cause) ? ` Free space on that disk${fewer}.` : ''
+  return new MqError('notWritable', `${messageOf(cause)}.${advice} ${AFTERMATH[command.kind]}`, { cause })
+}
+
+async function run(parts: ToolParts, command: BackupCommand): Promise<BackupOutcome> {
+  const { host, job } = parts
+  const place = command.isUrl ? await remotePlaceOf(parts, command) : { dir: command.place }
   if (command.kind !== 'backup' && command.kind !== 'restore') {
-    const folder = new BackupFolder(disk, dir)
+    const folder = await BackupFolder.open(host, place)
     return command.kind === 'list'
-      ? listOutcome(clock, folder)
+      ? listOutcome(host.clock, folder)
       : checkOutcome(await checkBackups(folder, job))
   }
-  // nothing listens, so no address is insecure
-  const line = { flags, file, isInsecureOpen: true, environment: process.env, hasBroker: false }
-  const config = backupSettingsOf(host, (await loadConfig(host, line)).values)
-  const { storePathCommitLog, storePathRootDir } = config
+  const config = backupSettingsOf(host, (await configOf(host, command)).values)
   if (command.kind === 'backup') {
-    refuseRoot(dir, storePathRootDir)
-    return backupOutcome(clock, dir, await makeBackup(host, job, { ...command, config }))
+    refuseRoot(place.dir, config.storePathRootDir)
+    return backupOutcome(
+      host.clock,
+      command.place,
+      await makeBackup(host, job, { ...command, ...place, config }),
+    )
   }
-  const order = { ...command, config }
-  const outcome = restoreOutcome(clock, order, await restoreBackup(host, job, order))
-  const advice = ownerAdvice([storePathRootDir, storePathCommitLog].filter((path) => path !== ''))
-  return { ...outcome, lines: [...outcome.lines, ...advice] }
+  const order = { ...command, ...place, config }
+  return withOwnerAdvice(restoreOutcome(host.clock, order, await restoreBackup(host, job, order)), config)
+}
+
+async function remotePlaceOf({ host, openBucket }: ToolParts, command: BackupCommand): Promise<BackupPlace> {
+  const { values } = await configOf(host, command)
+  const bucket = openBucket({ ...bucketSettingsOf(values), url: command.place })
+  return {
+    dir: bucket.url.startsWith('file:') ? withSlashes(fileURLToPath(bucket.url)) : '',
+    remote: { bucket, scratchDir: withSlashes(tmpdir()), isSingleWriter: values.tieredStoreSingleWriter },
+  }
+}
+
+function configOf(host: Host, { configFile: file, flags }: OfflineCommand): Promise<LiveConfig> {
+  // nothing listens, so no address is insecure
+  return loadConfig(host, { flags, file, isInsecureOpen: true, environment: process.env, hasBroker: false })
 }

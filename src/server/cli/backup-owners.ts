@@ -1,4 +1,6 @@
 import { statSync } from 'node:fs'
+import type { BackupOutcome } from '../../backup/backup-command.ts'
+import type { BackupSettings } from '../../backup/backup-settings.ts'
 import { MqError } from '../../base/errors.ts'
 
 /**
@@ -16,12 +18,25 @@ export function refuseRoot(dir: string, rootDir: string): void {
   )
 }
 
-/** What root has to do with the folders of a store that it has restored. */
-export function ownerAdvice(dirs: readonly string[]): string[] {
-  if (!isRoot()) return []
-  return [
-    `Only root can read ${dirs.join(', ')}. If the broker has another user, run chown -R for that user.`,
-  ]
+/**
+ * Refuses changes as root in the store of another user.
+ * @throws MqError invalidParameter
+ */
+export function refuseRootIn(rootDir: string): void {
+  const owner = statSync(rootDir, { throwIfNoEntry: false })?.uid
+  if (isRoot() && owner)
+    throw new MqError(
+      'invalidParameter',
+      `the user of ${rootDir} could not read files of root. Run this command as that user: sudo -u '#${owner}' ...`,
+    )
+}
+
+/** Adds what root has to do with the folders of a store that it has restored. */
+export function withOwnerAdvice(outcome: BackupOutcome, config: BackupSettings): BackupOutcome {
+  if (!isRoot()) return outcome
+  const dirs = [config.storePathRootDir, config.storePathCommitLog].filter((path) => path !== '')
+  const advice = `Only root can read ${dirs.join(', ')}. If the broker has another user, run chown -R for that user.`
+  return { ...outcome, lines: [...outcome.lines, advice] }
 }
 
 function isRoot(): boolean {

@@ -35,9 +35,8 @@ export interface TierRestoreResult extends Pick<Restored, 'problems' | 'warnings
     /** See `SavedStore.dir`. */
     readonly dir: string
     readonly snapshot: Snapshot
-    /** What is downloaded, and what stays in the bucket. */
+    /** What is downloaded. */
     readonly bytes: number
-    readonly historyBytes: number
   }[]
 }
 
@@ -198,12 +197,11 @@ class TierRestore {
   }
 
   #resultOf(plans: readonly Plan[], { problems, warnings }: RestoreRun['findings']): TierRestoreResult {
-    const stores = plans.map(({ name, published, source, store }) => ({
+    const stores = plans.map(({ name, source, store }) => ({
       brokerName: name,
       dir: store.dir,
       snapshot: source.snapshot,
       bytes: bytesOf(store),
-      historyBytes: bytesIn(published.history),
     }))
     return { stores, warnings, problems: [...this.#problems, ...problems] }
   }

@@ -1,0 +1,30 @@
+import { type Range, RangeSet } from '../../store/files/range-set.ts'
+import type { QueueRange, Run, Segment } from '../../store/segments/run.ts'
+import type { ArchivedLog } from '../format/tier-manifest.ts'
+
+/** The parts of the log's files that no piece has. */
+export function archiveGapsIn({ end, fileBytes, files, pieces }: ArchivedLog): Range[] {
+  const covered = new RangeSet(pieces.map(({ bytes, from }) => ({ from, end: from + bytes })))
+  return files
+    .filter(({ start }) => start < end)
+    .flatMap(({ start }) => covered.outside({ from: start, end: Math.min(start + fileBytes, end) }))
+}
+
+/** Describes offsets that two runs have. Each text begins with a key. */
+export function overlapsIn(segments: readonly Segment[]): string[] {
+  const furthest = new Map<string, Run>()
+  const faults: string[] = []
+  for (const run of segments.flatMap(({ named }) => named).sort((one, other) => one.from - other.from)) {
+    const queue = `${run.topic}/${run.queueId}`
+    const last = furthest.get(queue)
+    const end = Math.min(last?.end ?? 0, run.end)
+    if (last && end > run.from)
+      faults.push(`${last.segment.object} and ${run.segment.object} both have ${rangeText({ ...run, end })}`)
+    if (!last || run.end > last.end) furthest.set(queue, run)
+  }
+  return faults
+}
+
+export function rangeText({ end, from, queueId, topic }: QueueRange): string {
+  return `${topic}/${queueId} from offset ${from} to ${end - 1}`
+}
