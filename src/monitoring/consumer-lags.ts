@@ -2,6 +2,7 @@ import { type Sample, SERIES_MAX } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
+import { remoteStoredMs } from '../broker/offsets/stored-time.ts'
 import { groupExists, hasLag, isSubscribed, lagIn } from '../broker/offsets/unread.ts'
 import { ownLagIn } from '../broker/retry/retry-lags.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
@@ -96,17 +97,25 @@ class LagReading {
       const counting = ownLagIn(this.#broker, offsets.group, queue, all)
       const unread = counting ? await counting : { lag: all, next: queue.maxOffset - all }
       addQueue(lag, offsets, queue, unread)
-      if (unread.lag === 0) continue
+      if (unread.lag === 0 || this.#addRemoteAge(lag, queue, unread.next)) continue
       const { next } = unread
       const recordAt = this.#knownAt(queue, next) ?? (await store.search.positionFrom(queue, next))
       oldestAt = Math.min(oldestAt, recordAt ?? oldestAt)
     }
-    if (Number.isFinite(oldestAt)) await this.#addAge(lag, oldestAt)
+    await this.#addAge(lag, oldestAt)
+  }
+
+  /** @returns whether only the bucket has this message */
+  #addRemoteAge(lag: Lag, queue: ConsumeQueue, offset: number): boolean {
+    const { store } = this.#broker
+    const storedMs = remoteStoredMs(store, queue, offset)
+    if (storedMs !== undefined) lag.latencyMs = Math.max(lag.latencyMs, store.time.ageMs(storedMs))
+    return storedMs !== undefined
   }
 
   async #addAge(lag: Lag, recordAt: number): Promise<void> {
     const { store } = this.#broker
-    const storedMs = await store.search.storedMs(recordAt)
+    const storedMs = Number.isFinite(recordAt) ? await store.search.storedMs(recordAt) : undefined
     if (storedMs !== undefined) lag.latencyMs = Math.max(lag.latencyMs, store.time.ageMs(storedMs))
   }
 

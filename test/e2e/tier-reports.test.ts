@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { MemoryObjects } from '#ternmq/base/host/simulated/memory-bucket.ts'
+import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
@@ -49,6 +50,14 @@ describe('tools and tiered storage (TERN_CHECK_TIER)', () => {
       assert.match(out, /size +local +remote.*orders +1.2 MiB +300\S* KiB +900\S* KiB/s)
     })
     assert.match((await cli.run('topic', 'describe', 'orders')).out, /local size +300.*remote size +900/s)
+    const broker = system.broker ?? assert.fail()
+    const reads = t.mock.method(broker.store.tier ?? assert.fail(), 'read')
+    const [group] = await cli.json<{ lag: number; lagSeconds?: number }[]>('group', 'summary')
+    assert.deepEqual([group?.lag, typeof group?.lagSeconds], [4, 'number'])
+    const { text: page } = await metricsPage(broker)
+    assert.match(page, /^ternmq_topic_remote_bytes.*"orders".* 92\d{4}$/m)
+    assert.match(page, /^rocketmq_consumer_lag_latency_milliseconds.*"orders".* [1-9]\d*$/m)
+    assert.equal(reads.mock.callCount(), 0)
   })
 
   it('report an outage, and a replica without the bucket', async (t) => {
