@@ -30,6 +30,8 @@ const SHARED_CLASS = 'mixed'
 /** Each segment in the bucket costs requests, and memory for its runs. */
 const TIERED_FILE_BYTES = 256 * 1024 * 1024
 const STEPS_PER_SLICE = 8192
+/** These steps of the walk and of a writer take about a quarter of a millisecond. */
+const GENTLE_STEPS = { walk: 128, writer: 16 }
 const BYTES_PER_STEP = 4096
 
 /** The parts of a store that sorting uses. */
@@ -51,6 +53,8 @@ export interface SortJob {
   readonly rules: KeepRules
   /** Whether only protected topics keep their records. */
   readonly isExpired: boolean
+  /** Whether sends must hardly notice it. Under a heavy load, it is then slower than they are. */
+  readonly isGentle?: boolean
 }
 
 interface QueueState {
@@ -87,7 +91,7 @@ export class FileSorter {
     this.#job = job
     this.#start = files.firstOffset
     this.#end = files.firstOffset + files.fileBytes
-    this.#slices = new WorkSlices(job.host.clock, STEPS_PER_SLICE)
+    this.#slices = new WorkSlices(job.host.clock, job.isGentle ? GENTLE_STEPS.walk : STEPS_PER_SLICE)
   }
 
   /** The topics to whose records the rules were applied. */
@@ -218,7 +222,8 @@ export class FileSorter {
   #newWriter(label: string, isTiered: boolean): SegmentWriter {
     const { host, store } = this.#job
     const options = { logEnd: this.#end, label, ...(isTiered && { fileBytes: TIERED_FILE_BYTES }) }
-    if (!this.#isDry) return store.segments.writer(options)
+    if (!this.#isDry)
+      return store.segments.writer(options, this.#job.isGentle ? GENTLE_STEPS.writer : undefined)
     const keysOf = store.settings.index && storedKeysOf
     return dryWriter({ random: host.random, slices: this.#slices, keysOf }, options)
   }

@@ -1,10 +1,10 @@
 import type { LogBytes } from '../commit-log/whole-records.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 
-const WINDOW_BYTES = 4 * 1024 * 1024
+const WINDOW_BYTES = 1024 * 1024
 
 /** Size of the reads that `ReadAhead` serves from memory. */
-export const STEP_BYTES = 256 * 1024
+export const STEP_BYTES = 128 * 1024
 
 /** One log file for a synchronous walk, whose user loads the next bytes asynchronously. */
 export class ReadAhead implements LogBytes {

@@ -318,7 +318,8 @@ export class Reclaimer {
     if (end > Math.min(checkpointer.neededFrom, log.durableEnd)) return 'held'
     try {
       if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
-      await new ReclaimStep(basis).sort()
+      // with a bucket, each log file is sorted
+      await new ReclaimStep({ ...basis, isGentle: !isFilling && store.tier !== undefined }).sort()
     } catch (error) {
       if (!isBusy(error)) throw error
       this.#report('info', messageOf(error))

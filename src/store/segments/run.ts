@@ -52,6 +52,8 @@ export interface Segment {
   /** Belongs to the writer. */
   readonly label: string
   readonly layout: SegmentLayout
+  /** Unsigned CRC-32 of the file, if this process has written it. */
+  readonly writtenCrc?: number | undefined
   /** Set for a volume. */
   readonly members: readonly Segment[] | undefined
   /** Its key in the bucket, once the manifest there has it as history. */

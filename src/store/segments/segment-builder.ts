@@ -48,13 +48,16 @@ interface Parts {
 export class SegmentBuilder {
   readonly file: File
   bytes = 0
+  /** Unsigned CRC-32 of the written bytes. */
+  crc = 0
   readonly #parts: Parts
   readonly #runs: GrowingRun[] = []
   readonly #rows: number[] = []
   readonly #record = new RecordScan()
   #lookups = new Float64Array(256)
   #lookupCount = 0
-  #unwritten: Buffer[] = []
+  /** Has the bytes after `#writtenBytes`. */
+  #unwritten = Buffer.alloc(0)
   #writtenBytes = 0
 
   constructor(parts: Parts) {
@@ -91,6 +94,18 @@ export class SegmentBuilder {
     return run
   }
 
+  /** Returns the place of the next bytes. It is valid until the next call. */
+  reserve(bytes: number): Buffer {
+    const at = this.bytes - this.#writtenBytes
+    if (at + bytes > this.#unwritten.length) {
+      const grown = Buffer.allocUnsafe(at + bytes + Math.min(at + bytes, WRITE_BYTES))
+      this.#unwritten.copy(grown, 0, 0, at)
+      this.#unwritten = grown
+    }
+    return this.#unwritten.subarray(at, at + bytes)
+  }
+
+  /** @param records the last result of `reserve` */
   addBlock(run: GrowingRun, records: Buffer): void {
     const record = this.#record
     const block = this.#rows.length / ROW_VALUES
@@ -112,12 +127,13 @@ export class SegmentBuilder {
     run.blocks.push(block)
     const place = { at: this.bytes, bytes: records.length, crc: bulkCrc(records, 0, records.length) }
     pushAll(this.#rows, rowValues({ from, end: run.end, lastStoredMs: run.lastStoredMs, ...place }))
-    this.#append(records)
+    this.bytes += records.length
   }
 
   async write(): Promise<void> {
-    await writeFully(this.file, Buffer.concat(this.#unwritten), this.#writtenBytes)
-    this.#unwritten = []
+    const content = this.#unwritten.subarray(0, this.bytes - this.#writtenBytes)
+    this.crc = bulkCrc(content, 0, content.length, this.crc) >>> 0
+    await writeFully(this.file, content, this.#writtenBytes)
     this.#writtenBytes = this.bytes
   }
 
@@ -131,6 +147,7 @@ export class SegmentBuilder {
       for (let first = 0; first < table.length; first += PAGE_VALUES) {
         this.#append(encodePage(table.subarray(first, first + PAGE_VALUES), pageSeed(head.name, this.bytes)))
         if (this.isWriteDue) await this.write()
+        else if (slices.isDue()) await slices.pause()
       }
     }
     const directory = directoryOf(
@@ -146,14 +163,13 @@ export class SegmentBuilder {
   }
 
   #append(content: Buffer): void {
-    this.#unwritten.push(content)
-    this.bytes += content.length
+    this.bytes += content.copy(this.reserve(content.length))
   }
 
   #index(record: RecordScan, block: number): void {
     const { count, physicalOffset } = record
     for (
-      let cell = physicalOffset - (physicalOffset % CELL_BYTES);
+      let cell = Math.floor(physicalOffset / CELL_BYTES) * CELL_BYTES;
       cell < physicalOffset + count;
       cell += CELL_BYTES
     )
@@ -189,7 +205,7 @@ export class SegmentBuilder {
     }
     for (let index = 0; index < this.#lookupCount; index++) {
       const value = this.#lookups[index] as number
-      const block = value % BLOCKS_MAX
+      const block = value & (BLOCKS_MAX - 1)
       this.#lookups[index] = value - block + (numbers[block] as number)
       if (index % PAGE_VALUES === 0 && slices.isDue()) await slices.pause()
     }

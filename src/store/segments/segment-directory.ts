@@ -67,6 +67,7 @@ export class DescribedSegment implements Segment {
   readonly members: Segment['members']
   readonly recordBytes: number
   object: string | undefined
+  writtenCrc: number | undefined
   isRemote = false
   hasDeleted = false
   named: readonly Run[]

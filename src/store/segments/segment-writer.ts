@@ -1,7 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
-import { int32At } from '../../protocol/bytes/big-endian.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { Segment } from './run.ts'
@@ -51,7 +50,7 @@ interface Stream extends TopicQueue {
   from: number
   end: number
   hasRecords: boolean
-  /** Where the buffer has its records. */
+  /** Place and size of each of its records in the buffer. */
   places: number[]
   /** Its run in the open file. */
   run: GrowingRun | undefined
@@ -107,7 +106,7 @@ export class SegmentWriter {
     if ((stream.hasRecords ? queueOffset : queueOffset + count - 1) < stream.end)
       throw outOfOrder(record, queueOffset)
     if (this.#bufferedBytes + bytes > this.#buffer.length) this.#grow(this.#bufferedBytes + bytes)
-    stream.places.push(this.#bufferedBytes)
+    stream.places.push(this.#bufferedBytes, bytes)
     stream.end = queueOffset + count
     stream.hasRecords = true
     this.#bufferedBytes += record.buffer.copy(this.#buffer, this.#bufferedBytes, at, at + bytes)
@@ -167,12 +166,12 @@ export class SegmentWriter {
 
   async #writeBlocks(stream: Stream, fileBytes: number): Promise<void> {
     const { folder, slices } = this.#parts
-    for (const block of blocksOf(this.#buffer, stream.places, this.#options.blockBytes)) {
+    for (const { bytes, end, first } of blocksOf(stream.places, this.#options.blockBytes)) {
       folder.refuseClosed()
       const open = this.#builder
-      if (open && (open.areTablesFull || open.bytes + block.length > fileBytes)) await this.#finishFile()
+      if (open && (open.areTablesFull || open.bytes + bytes > fileBytes)) await this.#finishFile()
       const [builder, run] = [this.#open(), this.#runOf(stream)]
-      builder.addBlock(run, block)
+      builder.addBlock(run, joined(builder.reserve(bytes), this.#buffer, stream.places.slice(first, end)))
       stream.from = run.end
       if (builder.isWriteDue) await builder.write()
       else if (slices.isDue(STEPS_PER_READING)) await slices.pause()
@@ -202,24 +201,38 @@ export class SegmentWriter {
     this.#builder = undefined
     builder.file.closeSync()
     await this.#parts.folder.saveDirectory(directory.name, sealed)
-    this.#finished.push(new DescribedSegment(directory, sealed.length, this.#parts.isDeleted))
+    const segment = new DescribedSegment(directory, sealed.length, this.#parts.isDeleted)
+    segment.writtenCrc = builder.crc
+    this.#finished.push(segment)
     for (const stream of this.#streams) stream.run = undefined
   }
 }
 
-/** Joins the records at these places of a buffer. */
-function* blocksOf(buffer: Buffer, places: readonly number[], bytesMax: number): Generator<Buffer> {
-  const sizeOf = (index: number): number => int32At(buffer, places[index] as number)
-  for (let next = 0; next < places.length; ) {
-    const first = next
-    let bytes = sizeOf(next++)
-    while (next < places.length && bytes + sizeOf(next) <= bytesMax) bytes += sizeOf(next++)
-    const block = Buffer.allocUnsafe(bytes)
-    let at = 0
-    for (const place of places.slice(first, next))
-      at += buffer.copy(block, at, place, place + int32At(buffer, place))
-    yield block
+/** Divides pairs of place and size into blocks. */
+function* blocksOf(
+  places: readonly number[],
+  bytesMax: number,
+): Generator<{ first: number; end: number; bytes: number }> {
+  for (let end = 0; end < places.length; ) {
+    const first = end
+    let bytes = 0
+    do {
+      bytes += places[end + 1] as number
+      end += 2
+    } while (end < places.length && bytes + (places[end + 1] as number) <= bytesMax)
+    yield { first, end, bytes }
   }
+}
+
+/** Fills a block with the records at these pairs of place and size. Adjacent ones take one copy. */
+function joined(block: Buffer, buffer: Buffer, places: readonly number[]): Buffer {
+  for (let index = 0, at = 0; index < places.length; ) {
+    const from = places[index] as number
+    let end = from
+    for (; index < places.length && places[index] === end; index += 2) end += places[index + 1] as number
+    at += buffer.copy(block, at, from, end)
+  }
+  return block
 }
 
 function outOfOrder({ queueId, topic }: TopicQueue, offset: number): MqError {

@@ -224,9 +224,9 @@ export class Segments {
     return result
   }
 
-  writer(options: WriterOptions): SegmentWriter {
+  writer(options: WriterOptions, stepsPerSlice = RUNS_PER_SLICE): SegmentWriter {
     const { host, keysOf } = this.#parts
-    const slices = new WorkSlices(host.clock, RUNS_PER_SLICE)
+    const slices = new WorkSlices(host.clock, stepsPerSlice)
     const { isDeleted } = this.#table
     return new SegmentWriter(
       {

@@ -1,22 +1,49 @@
 import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
 
-const VALUES_PER_STEP = 16 * 1024
+const SORTED_PER_STEP = 2048
+const MERGED_PER_STEP = 16 * 1024
 
 /** Sorts without a long turn, and leaves out repeated values. Overwrites `values`. */
-export async function sortedSet(values: Float64Array, slices: WorkSlices): Promise<Float64Array> {
+export async function sortedSet(
+  values: Float64Array,
+  slices: WorkSlices,
+  spare: Float64Array = new Float64Array(values.length >>> 1),
+): Promise<Float64Array> {
   if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-  if (values.length <= VALUES_PER_STEP) return values.sort().filter((value, at) => value !== values[at - 1])
+  if (values.length <= SORTED_PER_STEP) return distinct(values.sort())
   const middle = values.length >>> 1
-  const left = (await sortedSet(values.subarray(0, middle), slices)).slice()
-  const right = await sortedSet(values.subarray(middle), slices)
-  let count = 0
-  for (let leftAt = 0, rightAt = 0; leftAt < left.length || rightAt < right.length; ) {
-    const one = left[leftAt] ?? Number.POSITIVE_INFINITY
-    const other = right[rightAt] ?? Number.POSITIVE_INFINITY
-    values[count++] = Math.min(one, other)
+  const left = await sortedSet(values.subarray(0, middle), slices, spare)
+  const right = await sortedSet(values.subarray(middle), slices, spare)
+  spare.set(left)
+  const merge = { values, left: spare.subarray(0, left.length), right, count: 0, leftAt: 0, rightAt: 0 }
+  while (mergeSome(merge)) if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+  const rest = merge.leftAt < left.length ? merge.left.subarray(merge.leftAt) : right.subarray(merge.rightAt)
+  values.set(rest, merge.count)
+  return values.subarray(0, merge.count + rest.length)
+}
+
+function distinct(sorted: Float64Array): Float64Array {
+  let count = Math.min(sorted.length, 1)
+  for (let at = 1; at < sorted.length; at++)
+    if (sorted[at] !== sorted[count - 1]) sorted[count++] = sorted[at] as number
+  return sorted.subarray(0, count)
+}
+
+type Merge = Record<'values' | 'left' | 'right', Float64Array> &
+  Record<'count' | 'leftAt' | 'rightAt', number>
+
+/** @returns false when one side has ended */
+function mergeSome(merge: Merge): boolean {
+  const { left, right, values } = merge
+  let { count, leftAt, rightAt } = merge
+  const end = count + MERGED_PER_STEP
+  while (count < end && leftAt < left.length && rightAt < right.length) {
+    const one = left[leftAt] as number
+    const other = right[rightAt] as number
+    values[count++] = one < other ? one : other
     if (one <= other) leftAt++
     if (other <= one) rightAt++
-    if (count % VALUES_PER_STEP === 0 && slices.isDue(STEPS_PER_READING)) await slices.pause()
   }
-  return values.subarray(0, count)
+  Object.assign(merge, { count, leftAt, rightAt })
+  return count === end
 }

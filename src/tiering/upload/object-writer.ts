@@ -1,6 +1,6 @@
-import { crc32 } from 'node:zlib'
 import { type Bucket, bodyOf } from '../../base/bucket.ts'
 import type { Random } from '../../base/host.ts'
+import { longCrc32 } from '../../protocol/bytes/long-crc32.ts'
 import { encodeDocument } from '../format/document.ts'
 import { type ObjectKind, objectKeyOf, type StoredObject } from '../format/tier-manifest.ts'
 
@@ -48,9 +48,15 @@ export class ObjectWriter {
     let [bytes, crc] = [0, 0]
     for await (const chunk of chunksOf(parts)) {
       check?.(chunk, bytes)
-      crc = crc32(chunk, crc)
+      crc = longCrc32(chunk, crc)
       bytes += chunk.length
     }
+    return this.summed(kind, parts, crc)
+  }
+
+  /** Like `parts`, with a known checksum. Other content is an error. */
+  async summed(kind: ObjectKind, parts: readonly FilePart[], crc: number): Promise<StoredObject> {
+    const bytes = parts.reduce((sum, part) => sum + part.bytes, 0)
     const key = this.#newKey(kind)
     this.begun.add(key)
     try {

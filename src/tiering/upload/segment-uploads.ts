@@ -16,6 +16,8 @@ interface Parts {
 export class SegmentUploads {
   readonly copies = new Map<Segment, SegmentCopy>()
   readonly #parts: Parts
+  /** A second attempt looks for damage, which may have ended the first. */
+  readonly #tried = new WeakSet<Segment>()
 
   /** @param known those of an earlier owner, by name */
   constructor(parts: Parts, known: Readonly<Record<string, SegmentCopy>>) {
@@ -61,7 +63,15 @@ export class SegmentUploads {
 
   async #upload(segment: Segment, part: FilePart): Promise<void> {
     const { segments, writer } = this.#parts
-    // all replicas replace their own segments with this one
+    // all replicas replace their own segments with this one, so it must be as it was written
+    if (segment.writtenCrc !== undefined && !this.#tried.has(segment)) {
+      this.#tried.add(segment)
+      this.copies.set(segment, {
+        ...(await writer.summed('segment', [part], segment.writtenCrc)),
+        isIntact: true,
+      })
+      return
+    }
     for await (const _bytes of segments.reads.check(segment));
     const isIntact = segments.damage.isIntact(segment)
     this.copies.set(segment, { ...(await writer.parts('segment', [part])), isIntact })
