@@ -39,7 +39,11 @@ export const stages = [
   [
     [slow(npm('interop', 'test:interop -- --short'))],
     [background(onNode24('simulation', `${SIMULATION} --short`))],
-    [background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"'))],
+    [
+      // compiles the server for `tiering` on a new machine
+      background({ ...npm('versitygw', 'test:tiering -- --install'), hasNoTests: true }),
+      background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"')),
+    ],
   ],
   [[slow({ name: 'test', command: 'npm test' })]],
   [
@@ -62,6 +66,7 @@ export const stages = [
       npm('kafka-shards', 'test:kafka -- --short --shards 2 --only java4,librdkafka,streams'),
       npm('amqp', 'test:amqp -- --short'),
       npm('mqtt', 'test:mqtt'),
+      npm('tiering', 'test:tiering'),
     ],
   ],
   [
@@ -83,6 +88,7 @@ export const stages = [
       npm('kafka-shards-full', 'test:kafka -- --shards 2'),
       npm('kafka-replicas-full', 'test:kafka -- --shards 2 --replicas 3 --jobs 1'),
       npm('amqp-full', 'test:amqp'),
+      npm('tiering-servers', 'test:tiering -- --servers minio,garage'),
       npm('cluster-full', 'test:faults -- cluster'),
       npm('deploy-full', 'test:deploy'),
       npm('browser-large', 'test:browser -- --size large'),

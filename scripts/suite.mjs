@@ -8,6 +8,7 @@ const suites = {
   browser: { '': 'dist/test/browser/run.js' },
   crash: { '': 'dist/test/crash/run.js', replication: 'dist/test/crash/replication/run.js' },
   monitoring: { '': 'dist/test/monitoring/run.js' },
+  tiering: { '': 'dist/test/tiering/run.js' },
   deploy: { '': 'dist/test/deploy/run.js' },
   faults: {
     '': 'dist/test/faults/run.js',

@@ -203,7 +203,8 @@ function meantText(name: SettingName, parsed: string, from: TextSource): string 
   if (isPath && isUsedUnchanged(name, text, from)) return text
   if (oddity === undefined) return plain
   const hint = isPath ? '. To use the name unchanged, add --accept-odd-paths true' : ''
-  throw new MqError('badSetting', `${name} is "${(written ?? text).slice(0, 200)}": ${oddity}${hint}`)
+  const shown = (written ?? text).replace(/:\/\/.*@/s, '://***@')
+  throw new MqError('badSetting', `${name} is "${shown.slice(0, 200)}": ${oddity}${hint}`)
 }
 
 /**

@@ -66,6 +66,9 @@ const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
   messageStorePlugIn: {
     isHarmless: (value) => value === '',
     reason: 'it keeps older messages in another store',
+    todo:
+      "TernMQ cannot read RocketMQ's tiered store: consume or copy the messages that are only there, then remove this setting. " +
+      "For TernMQ's own tiered storage, set tieredStoreUrl",
   },
 }
 
@@ -100,9 +103,18 @@ function withoutPrefix(name: string): string {
   return name.replace(/^TERNMQ_/, '')
 }
 
+/** Settings of RocketMQ's tiered store, which have no effect there without `messageStorePlugIn`. */
+const tierNames: Readonly<Record<string, string>> = {
+  tieredBackendServiceProvider: 'tieredStoreUrl',
+  tieredStoreFilePath: 'tieredStoreUrl',
+  objectStoreBucket: 'tieredStoreUrl',
+  objectStoreEndpoint: 'tieredStoreEndpoint',
+}
+
 /** The setting that an unknown key or variable probably means. */
 export function meantSetting(unknown: string): string | undefined {
   const name = withoutPrefix(unknown)
+  if (Object.hasOwn(tierNames, name)) return tierNames[name]
   return /^(enableauth|authenabled?)$/.test(plainName(name))
     ? 'authenticationEnabled'
     : nearestName(name, settingNames)

@@ -16,6 +16,7 @@ import { SETTINGS_FILE } from './server-files.ts'
 import { type Config, isSettingName, settingsWith } from './settings.ts'
 import { readSettingsFile, type SettingsFile } from './settings-file.ts'
 import { BrokerRole } from './stored-role.ts'
+import { checkTierSettings } from './tier-settings.ts'
 
 /** Settings and options of the command line. */
 export interface CommandLine {
@@ -85,18 +86,15 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   // in place, because each copy of so many settings slows the start
   checkPorts(protocols, Object.assign(config, portDefaultsOf(protocols, config, isSet)), isSet)
   checkMetricsTarget(config)
+  checkTierSettings(config)
   warnOfOpenProxyRange(config, host.log)
   const isOpen = isOpenToOthers(config)
   const mayCreate = config.autoCreateTopicEnable && (!isOpen || isSet('autoCreateTopicEnable'))
   if (isOpen && !mayCreate)
     host.log.info({}, 'autoCreateTopicEnable is off because other machines can reach the broker')
   const unknown = Object.fromEntries(Object.entries(file).filter(([name]) => !isSettingName(name, table)))
-  const brokerName = brokerNameFor({
-    disk,
-    config,
-    source: sources.get('brokerName'),
-    machine: line.machine,
-  })
+  const source = sources.get('brokerName')
+  const brokerName = brokerNameFor({ disk, config, source, machine: line.machine })
   const acceptOddPaths = acceptsOddPaths(host, config)
   // on some systems localhost is ::1, which many clients do not try
   const bindAddress = config.bindAddress === 'localhost' ? '127.0.0.1' : config.bindAddress

@@ -1,8 +1,23 @@
+import { resolve, sep } from 'node:path'
 import type { BucketSettings } from '../../base/bucket.ts'
-import { dynamic, flag, integer, text, type ValuesOf, word } from '../../base/setting.ts'
+import { MqError } from '../../base/errors.ts'
+import { bucketPlaceOf, endpointUrlOf } from '../../base/host/bucket-url.ts'
+import { dynamic, flag, integer, type Setting, text, type ValuesOf, word } from '../../base/setting.ts'
+
+/** Its errors do not quote the value, which may have a password. */
+function url(about: string, check: (given: string, name: string) => unknown): Setting<string> {
+  const parse = (name: string, given: string): string => {
+    if (given !== '') check(given, name)
+    return given.replace(/^\w+:/, (scheme) => scheme.toLowerCase())
+  }
+  return { ...text('', about), bounds: 'URL', parse }
+}
 
 export const tierSettings = {
-  tieredStoreUrl: text('', 'bucket or shared folder for old messages: s3://bucket/prefix or file:///folder'),
+  tieredStoreUrl: url(
+    'bucket or shared folder for old messages: s3://bucket/prefix or file:///folder',
+    bucketPlaceOf,
+  ),
   tieredStoreFileReservedTime: dynamic(
     integer(
       72,
@@ -10,11 +25,14 @@ export const tierSettings = {
       'time for which the bucket keeps the messages of topics without a retention, at least fileReservedTime',
     ),
   ),
-  tieredStoreEndpoint: text(
-    '',
+  tieredStoreEndpoint: url(
     'URL of an S3 server. Default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or AWS',
+    endpointUrlOf,
   ),
-  tieredStoreRegion: text('', 'region of the bucket. Default: AWS_REGION, AWS_DEFAULT_REGION, or us-east-1'),
+  tieredStoreRegion: text('', 'region of the bucket. Default: AWS_REGION, AWS_DEFAULT_REGION, or us-east-1', {
+    pattern: /^[\w-]*$/,
+    expected: 'a name such as eu-west-1',
+  }),
   tieredStoreAddressing: word(
     'auto',
     ['auto', 'path', 'host'],
@@ -24,7 +42,10 @@ export const tierSettings = {
     pattern: /^(AES256|aws:kms(:dsse)?)?$/,
     expected: 'AES256, aws:kms or aws:kms:dsse',
   }),
-  tieredStoreKmsKeyId: text('', 'key for the encryption aws:kms'),
+  tieredStoreKmsKeyId: text('', 'KMS key for new objects. It makes aws:kms the default encryption', {
+    pattern: /^[!-~]*$/,
+    expected: 'the id, alias or ARN of a key',
+  }),
   tieredStoreUploadIntervalMs: integer(
     10_000,
     { min: 100, max: 600_000, unit: 'ms' },
@@ -44,6 +65,27 @@ export const tierSettings = {
     false,
     'accept a server that ignores conditional writes, because only one broker can ever write there',
   ),
+}
+
+/** @throws MqError badSetting */
+export function checkTierSettings(
+  values: ValuesOf<typeof tierSettings> & { readonly storePathRootDir: string },
+): void {
+  const { tieredStoreUrl, tieredStoreEncryption, tieredStoreKmsKeyId, storePathRootDir } = values
+  if (tieredStoreKmsKeyId && tieredStoreEncryption === 'AES256')
+    throw new MqError('badSetting', 'tieredStoreKmsKeyId requires tieredStoreEncryption=aws:kms, got AES256')
+  const place = tieredStoreUrl ? bucketPlaceOf(tieredStoreUrl, 'tieredStoreUrl') : undefined
+  if (place?.scheme !== 'file') return
+  if (tieredStoreEncryption || tieredStoreKmsKeyId)
+    throw new MqError(
+      'badSetting',
+      'tieredStoreEncryption and tieredStoreKmsKeyId require an s3:// URL. TernMQ does not encrypt a folder',
+    )
+  if ((place.path + sep).startsWith(resolve(storePathRootDir) + sep))
+    throw new MqError(
+      'badSetting',
+      `tieredStoreUrl is inside the store ${storePathRootDir}, and would be lost with it. Use a folder on another disk`,
+    )
 }
 
 export function bucketSettingsOf(values: ValuesOf<typeof tierSettings>): BucketSettings {

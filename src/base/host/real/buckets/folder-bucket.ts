@@ -12,7 +12,7 @@ import {
 } from '../../../bucket.ts'
 import { errnoOf } from '../../../errors.ts'
 import type { Clock, Random } from '../../../host.ts'
-import { hasDotSegment } from '../../../written/bucket-url.ts'
+import { hasDotSegment } from '../../bucket-url.ts'
 import { checkedChunks } from './checked-chunks.ts'
 import { fileProblemOf, makeFolders, readPart, syncFolder, unless } from './folder-files.ts'
 import { OpenCalls } from './open-calls.ts'

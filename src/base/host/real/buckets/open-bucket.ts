@@ -1,9 +1,7 @@
-import { resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import type { OpenBucket } from '../../../bucket.ts'
-import { MqError, messageOf } from '../../../errors.ts'
+import { MqError } from '../../../errors.ts'
 import type { Host } from '../../../host.ts'
-import { bucketPlaceOf, hasDotSegment } from '../../../written/bucket-url.ts'
+import { bucketPlaceOf, hasDotSegment } from '../../bucket-url.ts'
 import { RealClock } from '../real-clock.ts'
 import { RealRandom } from '../real-random.ts'
 import { FolderBucket } from './folder-bucket.ts'
@@ -22,17 +20,9 @@ export function realBuckets(
     if (hasDotSegment(folder))
       throw new MqError('badSetting', `${folder} cannot be the name of a folder in a bucket`)
     if (place.scheme === 'file')
-      return new FolderBucket({ root: pathOf(place.url), folder, clock, random, ...lanes })
+      return new FolderBucket({ root: place.path, folder, clock, random, ...lanes })
     const prefix = [place.prefix, ...folder.split('/')].map((name) => name && `${name}/`).join('')
     const account = new S3Account(settings, place.bucket, variables, clock)
     return new S3Bucket({ bucket: place.bucket, prefix, settings, account, clock, random })
-  }
-}
-
-function pathOf(url: URL): string {
-  try {
-    return resolve(fileURLToPath(url))
-  } catch (cause) {
-    throw new MqError('badSetting', `${url} is not a valid path: ${messageOf(cause)}`, { cause })
   }
 }

@@ -4,7 +4,7 @@ import type { BucketSettings } from '../../../bucket.ts'
 import { MqError, messageOf } from '../../../errors.ts'
 import type { Clock } from '../../../host.ts'
 import { inTime } from '../../../in-time.ts'
-import { endpointUrlOf } from '../../../written/bucket-url.ts'
+import { endpointUrlOf } from '../../bucket-url.ts'
 import { awsSdk, type Keys, type Profile } from './s3-packages.ts'
 import { S3Problem, withoutSecrets } from './s3-problems.ts'
 
@@ -33,6 +33,7 @@ export class S3Account {
   readonly #siteOf: (profile: Profile) => Site
   readonly #fixed: Access | undefined
   #provider: Promise<() => Promise<Access>> | undefined
+  #last: Access | undefined
   #renewedMs = Number.NEGATIVE_INFINITY
 
   /** @throws MqError badSetting */
@@ -50,12 +51,14 @@ export class S3Account {
     if (this.#fixed) return this.#fixed
     try {
       this.#provider ??= this.#newProvider()
-      return await inTime(
+      this.#last = await inTime<Access>(
         this.#clock,
         this.#provider.then((provide) => provide()),
         KEYS_TIMEOUT_MS,
       )
+      return this.#last
     } catch (error) {
+      if (this.#last && Number(this.#last.keys.expiration) > this.#clock.nowMs()) return this.#last
       this.#provider = undefined
       if (error instanceof MqError && error.kind === 'badSetting') throw new S3Problem(error.message)
       // the command line and the output of credential_process can have secrets, and JSON errors quote their input
@@ -74,6 +77,7 @@ export class S3Account {
     if (this.#fixed || this.#clock.monoMs() - this.#renewedMs < RENEWAL_MS) return false
     this.#renewedMs = this.#clock.monoMs()
     this.#provider = undefined
+    this.#last = undefined
     return true
   }
 

@@ -12,7 +12,7 @@ const POOL = { keepAlive: true, maxSockets: 64, timeout: 15_000 }
 const CONNECT_MS = 4000
 /** Some proxies never send `100 Continue`. */
 const CONTINUE_MS = 1000
-const FIRST_BYTES = 32 << 10
+const FIRST_BYTES = 288 << 10
 const REFUSAL_MS = 250
 
 interface Sending {
@@ -121,7 +121,7 @@ class Exchange {
   }
 
   /**
-   * versitygw sends `100 Continue`, refuses after the first bytes, and closes. A write then fails before Node.js has
+   * versitygw sends `100 Continue`, refuses after 264 KiB, and closes. A write then fails before Node.js has
    * read the response. So a repeated upload pauses after its first bytes.
    */
   async #upload(): Promise<void> {
@@ -207,7 +207,7 @@ class Exchange {
     const { clock, progressMs } = this.#pool
     const sinceMs = socket ? this.#progressMs : Math.max(this.#progressMs, progressMs)
     const restMs = sinceMs + (socket?.connecting ? CONNECT_MS : this.#sending.idleMs) - clock.monoMs()
-    if (restMs > 0) this.#timer = clock.after(restMs, this.#watch)
+    if (restMs >= 1) this.#timer = clock.after(restMs, this.#watch)
     else this.fail(new S3Problem(`${this.#sending.url.origin} does not respond in time`, 'retryOnce'))
   }
 }

@@ -5,6 +5,7 @@ export interface Keys {
   readonly accessKeyId: string
   readonly secretAccessKey: string
   readonly sessionToken?: string | undefined
+  readonly expiration?: Date
 }
 
 export interface RequestHead {

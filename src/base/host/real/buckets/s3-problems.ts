@@ -44,7 +44,7 @@ const THROTTLED = /SlowDown|Throttl|RequestLimitExceeded|TooManyRequests/
 const TRANSIENT =
   /^(InternalError|ServiceUnavailable|RequestTimeout|ConditionalRequestConflict|OperationAborted|IncompleteBody|BadDigest|XAmzContentChecksumMismatch)$/
 const SKEW_MS_MAX = 15 * 60_000
-export const CHECK_ENDPOINT = 'Check tieredStoreEndpoint or AWS_ENDPOINT_URL'
+const CHECK_ENDPOINT = 'Check tieredStoreEndpoint or AWS_ENDPOINT_URL'
 
 export function problemOfRefusal(refusal: Refusal, attempt: Attempt): S3Problem {
   const { accessKeyId, secretAccessKey, sessionToken } = attempt.keys
@@ -52,6 +52,7 @@ export function problemOfRefusal(refusal: Refusal, attempt: Attempt): S3Problem 
   const [text, remedy] =
     transientCause(refusal) ??
     accountCause(refusal, attempt) ??
+    regionCause(refusal, attempt) ??
     otherCause({ ...refusal, message: hide(refusal.message) }, attempt)
   return new S3Problem(`${text} (${`${refusal.status} ${hide(refusal.code)}`.trim()})`, remedy)
 }
@@ -66,12 +67,12 @@ function transientCause({ status, code }: Refusal): Cause | undefined {
   return undefined
 }
 
-function accountCause(refusal: Refusal, { bucket, url, region, nowMs }: Attempt): Cause | undefined {
+function accountCause(refusal: Refusal, { bucket, url, nowMs }: Attempt): Cause | undefined {
   const { status, code, message, headers } = refusal
   if (code === 'NoSuchBucket' || code === 'InvalidBucketName')
     return [`the bucket ${bucket} does not exist at ${url.origin}. Create it, or correct the URL`]
   // the texts are Garage's, which has no codes for these
-  if (code === 'InvalidAccessKeyId' || message.includes('No such key:'))
+  if (code === 'InvalidAccessKeyId' || code === 'XAdminUserNotFound' || message.includes('No such key:'))
     return [
       `${url.origin} does not know the access key. Check AWS_ACCESS_KEY_ID, or the profile or role`,
       'newKeys',
@@ -86,6 +87,11 @@ function accountCause(refusal: Refusal, { bucket, url, region, nowMs }: Attempt)
     return ["the clock of this machine differs too much from the server's. Synchronize both clocks"]
   if (code === 'SignatureDoesNotMatch' || message.includes('Invalid signature'))
     return ['the secret key is wrong, or a proxy changes requests. Check AWS_SECRET_ACCESS_KEY', 'newKeys']
+  return undefined
+}
+
+function regionCause(refusal: Refusal, { region }: Attempt): Cause | undefined {
+  const { status, code, message, headers } = refusal
   const named = String(headers['x-amz-bucket-region'] ?? refusal.region)
   if (status <= 400 && named !== region && /^[a-z\d-]{1,30}$/.test(named))
     return [`the bucket is in the region ${named}, not ${region}. Set tieredStoreRegion=${named}`]
@@ -132,7 +138,7 @@ export function problemOfConnection(error: unknown, { origin }: URL): S3Problem 
   if (/^(EPROTO|ERR_SSL_|HPE_)/.test(code))
     return problem(`${origin} uses another protocol. ${CHECK_ENDPOINT}, with http or https`, 'retryOnce')
   if (code === 'ECONNRESET' || code === 'EPIPE')
-    return new S3Problem(`${origin} closed the connection`, 'retry')
+    return new S3Problem(`${origin} closed the connection. ${CHECK_ENDPOINT}, and the server`, 'retry')
   return problem(`${origin} cannot be reached. ${CHECK_ENDPOINT}, and the server`, 'retryOnce')
 }
 

@@ -1,6 +1,6 @@
 import { type Body, BucketError, type ByteRange, noRequests, type RequestKind } from '../../../bucket.ts'
 import type { Clock, Random } from '../../../host.ts'
-import { hasDotSegment } from '../../../written/bucket-url.ts'
+import { hasDotSegment } from '../../bucket-url.ts'
 import { checkedChunks } from './checked-chunks.ts'
 import { OpenCalls } from './open-calls.ts'
 import type { Access, S3Account } from './s3-account.ts'

@@ -1,7 +1,9 @@
-import { MqError } from '../errors.ts'
+import { resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { MqError, messageOf } from '../errors.ts'
 
 export type BucketPlace =
-  | { readonly scheme: 'file'; readonly url: URL }
+  | { readonly scheme: 'file'; readonly path: string }
   /** The prefix has no slash at its ends. */
   | { readonly scheme: 's3'; readonly bucket: string; readonly prefix: string }
 
@@ -21,7 +23,7 @@ export function bucketPlaceOf(text: string, name: string): BucketPlace {
   if (scheme.toLowerCase() === 'file') {
     if (!/^(localhost)?$/i.test(host) || path === '')
       throw refuse('must have an absolute path, with three slashes: file:///folder')
-    return { scheme: 'file', url: new URL(`file://${path.replace(/%(?![\da-f]{2})/gi, '%25')}`) }
+    return { scheme: 'file', path: folderOf(path, name) }
   }
   if (/[:@]/.test(host) && text.includes('@')) throw refuse(NO_PASSWORD)
   if (!/^[a-z\d][\w.-]{0,254}$/i.test(host))
@@ -30,6 +32,14 @@ export function bucketPlaceOf(text: string, name: string): BucketPlace {
     )
   if (hasDotSegment(path)) throw refuse('must not have . or .. as a part of its prefix')
   return { scheme: 's3', bucket: host, prefix: path.split('/').filter(Boolean).join('/') }
+}
+
+function folderOf(path: string, name: string): string {
+  try {
+    return resolve(fileURLToPath(`file://${path.replace(/%(?![\da-f]{2})/gi, '%25')}`))
+  } catch (cause) {
+    throw new MqError('badSetting', `${name} has an invalid path: ${messageOf(cause)}`, { cause })
+  }
 }
 
 const NO_PASSWORD = 'must not contain a user or password. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'
