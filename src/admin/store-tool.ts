@@ -8,7 +8,12 @@ export interface StoreReport {
   /** Messages of batches after their first one, which `records` does not count. */
   readonly batchedMessages: number
   /** The segments. `messages` are those that the log no longer has. */
-  readonly sorted: { readonly files: number; readonly messages: number; readonly problems: readonly string[] }
+  readonly sorted: {
+    readonly files: number
+    readonly hasRemote: boolean
+    readonly messages: number
+    readonly problems: readonly string[]
+  }
   readonly minOffset: number
   readonly end: number
   readonly isDamaged: boolean

@@ -11,6 +11,8 @@ import type { StorePlace } from './store-settings.ts'
 /** The segments of a store's folder. */
 export interface SortedInspection {
   readonly files: number
+  /** Whether the bucket has further ones. */
+  readonly hasRemote: boolean
   /** Those that the log no longer has. */
   readonly messages: number
   readonly problems: readonly string[]
@@ -45,7 +47,7 @@ export function inspectSorted(
         messages++
         visit(message)
       }
-    return { files: segments.all.length, messages, problems }
+    return { files: segments.all.length, hasRemote: segments.remoteCount > 0, messages, problems }
   } finally {
     segments.close()
   }

@@ -236,8 +236,9 @@ function noteOf(report: StoreReport, timeText: (ms: number) => string): string {
   const killed = wasKilled
     ? '. The broker was not stopped cleanly: its next start recovers the store. Until then, the newest messages can count as wrongEntries'
     : ''
-  const { files, messages } = report.sorted
+  const { files, hasRemote, messages } = report.sorted
+  const remote = hasRemote ? '; older messages are in the bucket, which ternmq tier verify checks' : ''
   const sorted =
     files === 0 ? '' : `, and ${counted(messages, 'older message')} in ${counted(files, 'segment')}`
-  return `${counted(records + report.batchedMessages, 'message')} from ${minOffset} to ${end}, files of ${logFileBytes} bytes${times}${deleted}${damaged}${sorted}${killed}`
+  return `${counted(records + report.batchedMessages, 'message')} from ${minOffset} to ${end}, files of ${logFileBytes} bytes${times}${deleted}${damaged}${sorted}${remote}${killed}`
 }

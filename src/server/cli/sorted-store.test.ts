@@ -28,7 +28,7 @@ describe('the sorted messages of a stopped broker', () => {
     const { host } = await sorted()
     const tool = storeTool(host)
     const report = tool.check('/store')
-    assert.deepEqual(report.sorted, { files: 1, messages: 6, problems: [] })
+    assert.deepEqual(report.sorted, { files: 1, hasRemote: false, messages: 6, problems: [] })
     const queue = report.queues.find(({ topic }) => topic === 't')
     assert.deepEqual([queue?.messages, queue?.minOffset, queue?.maxOffset, queue?.holes], [3, 0, 2, 0])
     overwriteSync(

@@ -33,6 +33,8 @@ interface Options {
 export class OfflineSegments {
   /** Segments without an intact directory, with the error that a start would have. */
   readonly unreadable = new Map<string, string>()
+  /** Number of segments that only the bucket has. They are not in `all`. */
+  readonly remoteCount: number
   readonly #damage = new SegmentDamage(SILENT_LOG, () => false)
   readonly #handles: HandlePool
   readonly #table: RunTable
@@ -48,6 +50,7 @@ export class OfflineSegments {
     this.#pieces = new SegmentPieces(folder)
     this.#search = new SegmentSearch(this.#table, this.#damage)
     const segments = entries.flatMap((entry) => this.#segmentOf(folder, entry))
+    this.remoteCount = entries.length - segments.length - this.unreadable.size
     this.#table.fill(segments, [])
   }
 

@@ -1,14 +1,18 @@
 import type { Bucket } from '../../base/bucket.ts'
-import { groupedBy } from '../../base/lists.ts'
+import { groupedBy, pushAll } from '../../base/lists.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
-import { byDirectory, entryOf } from '../../store/segments/manifest.ts'
+import { byDirectory, entryOf, segmentOf } from '../../store/segments/manifest.ts'
 import { partOf, type Run, type Segment } from '../../store/segments/run.ts'
 import { DescribedSegment } from '../../store/segments/segment-directory.ts'
+import { logEndOf } from '../../store/segments/segment-files.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import { readDirectory } from '../format/manifest-log.ts'
 import type { HistoryEntry } from '../format/tier-manifest.ts'
 import { hasDeletedIn, historyOf } from './history-entries.ts'
 import { memberRunsOf } from './member-runs.ts'
+
+const READS = 16
 
 /**
  * Takes one member out of a volume, so that it can be written again.
@@ -18,6 +22,37 @@ export async function unfold(segments: Segments, bucket: Bucket, volume: Segment
   const { runs } = volume
   const member = await firstMemberOf(segments, runs)
   if (!member) return []
+  const { entries, left } = await takeMember(bucket, volume, member)
+  return [...entries, ...historyOf(volume, { runs: left })]
+}
+
+/** The part of a history that is about the log before an offset. A later volume leaves its earlier members. */
+export async function historyUpTo(
+  bucket: Bucket,
+  history: readonly HistoryEntry[],
+  end: number,
+): Promise<HistoryEntry[]> {
+  const kept = history.filter(({ name }) => logEndOf(name) <= end)
+  for (const entry of history.filter(
+    ({ name, object }) => logEndOf(name) > end && object.includes('-volume-'),
+  )) {
+    const volume = segmentOf(entry, (await readDirectory(bucket, entry.object, entry)).directory, () => false)
+    const members = volume.members?.filter(({ name }) => logEndOf(name) <= end) ?? []
+    for (const { entries } of await sideBySide(members, READS, (member) =>
+      takeMember(bucket, volume, member),
+    ))
+      pushAll(kept, entries)
+  }
+  return kept
+}
+
+/** @returns the entry of the member, if it has runs, and the other runs of the volume */
+async function takeMember(
+  bucket: Bucket,
+  volume: Segment,
+  member: Segment,
+): Promise<{ entries: HistoryEntry[]; left: Run[] }> {
+  const { runs } = volume
   const { directory } = await readDirectory(bucket, member.object ?? '', entryOf(member))
   const written = new DescribedSegment(directory, member.layout.directoryBytes, () => false).named
   const byQueue = groupedBy(written, queueOf)
@@ -32,10 +67,7 @@ export async function unfold(segments: Segments, bucket: Bucket, volume: Segment
       for (const part of partOf(run, from, end)) left.push(part)
   }
   const hasDeleted = hasDeletedIn(volume) && new Set(taken.map(({ index }) => index)).size < written.length
-  return [
-    ...historyOf(member, { runs: taken.sort(byDirectory), hasDeleted }),
-    ...historyOf(volume, { runs: left }),
-  ]
+  return { entries: historyOf(member, { runs: taken.sort(byDirectory), hasDeleted }), left }
 }
 
 async function firstMemberOf(segments: Segments, runs: readonly Run[]): Promise<Segment | undefined> {

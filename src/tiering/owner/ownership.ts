@@ -9,6 +9,7 @@ import { logEndOf } from '../../store/segments/segment-files.ts'
 import { encodeDocument } from '../format/document.ts'
 import { ObjectFault, readDocument, writeManifest } from '../format/manifest-log.ts'
 import { objectKeyOf, type Published, type SnapshotBase, TIER_FORMAT } from '../format/tier-manifest.ts'
+import { historyUpTo } from '../history/unfold.ts'
 import { probeBucket } from './probe.ts'
 import { SavedSeat } from './seat.ts'
 import { archiveEndOf, judge, REFUSALS } from './verdict.ts'
@@ -148,9 +149,9 @@ export class Ownership {
         `${bucket.url} has lost its manifests after number ${last.manifest.number}. Put them back, or stop this broker and run: ternmq tier take-over`,
       )
     const epoch = last.manifest.epoch + 1
-    const history = last.history.filter(({ name }) => logEndOf(name) <= validEnd)
+    const history = await historyUpTo(bucket, last.history, validEnd)
     let historyKey = last.manifest.history
-    if (history.length < last.history.length) {
+    if (last.history.some(({ name }) => logEndOf(name) > validEnd)) {
       historyKey = objectKeyOf(epoch, 'list', this.#newId())
       await bucket.put(historyKey, bodyOf(encodeDocument(history)))
     }

@@ -4,8 +4,10 @@ import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import type { Host } from '../../base/host.ts'
 import { BROKER_NAME_FILE } from '../../broker/broker-name.ts'
 import type { OpenFolder } from '../tools/broker-folders.ts'
+import { describeFromStores } from '../tools/local-directories.ts'
 import { restoreFromTier, type TierRestoreOrder, type TierRestoreResult } from '../tools/restore-tier.ts'
 import { type TakenStore, type TakeOverOrder, takeOver } from '../tools/take-over.ts'
+import { verifyTier } from '../tools/verify.ts'
 import type { TestTier } from './test-tier.ts'
 
 /** A machine that runs the commands for the bucket of a `TestTier`. */
@@ -35,6 +37,15 @@ export class TestTools {
     return this.#tier.done(
       takeOver(this.host, { config: configOf('/store'), acceptsLoss: false, open: this.open, ...order }),
     )
+  }
+
+  /** @returns the problems */
+  async verify(isFull = false): Promise<string[]> {
+    const describe = describeFromStores(this.disk, configOf('/store'))
+    const all = await this.#tier.done(
+      verifyTier(this.job, { open: this.open, brokerNames: [], isFull, describe }),
+    )
+    return all.flatMap(({ problems }) => problems)
   }
 
   /** Starts its broker, and waits for some rounds. */

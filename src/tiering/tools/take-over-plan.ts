@@ -1,8 +1,13 @@
 import { bytesIn } from '../../backup/manifest.ts'
+import { DOWNLOADS } from '../../backup/object-chunks.ts'
 import { MqError } from '../../base/errors.ts'
+import { highestOf } from '../../base/lists.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
 import { sizeText } from '../../base/written/amounts.ts'
 import { logEndOf } from '../../store/segments/segment-files.ts'
-import { type HistoryEntry, keysOf, type Published, TIER_FORMAT } from '../format/tier-manifest.ts'
+import { MemberKeys } from '../format/member-keys.ts'
+import { checkSegment } from '../format/segment-check.ts'
+import { type HistoryEntry, type Published, TIER_FORMAT } from '../format/tier-manifest.ts'
 import { archiveEndOf } from '../owner/verdict.ts'
 import type { BrokerFolder } from './broker-folders.ts'
 import type { StoppedStore } from './stopped-store.ts'
@@ -51,7 +56,9 @@ function lossesOf(published: Published, store: StoppedStore): string[] {
     ...(logBytes > 0
       ? [`up to ${sizeText(logBytes)} of messages after log offset ${validEnd}, and the tables of ${time}`]
       : []),
-    ...(newer.length > 0 ? [`newer history (${amountOf(newer)})`] : []),
+    ...(newer.length > 0
+      ? [`newer history, up to log offset ${highestOf(newer.map(({ name }) => logEndOf(name)))}`]
+      : []),
   ]
 }
 
@@ -70,10 +77,14 @@ async function planRepair(
     // its objects may be deleted, so the next owner must not build on it
     snapshot: undefined,
   }
-  const history = store.history.filter(({ object }) => sizes.has(object))
-  const missing = store.history.filter(({ object }) => !sizes.has(object))
+  const checked = await sideBySide(store.history, DOWNLOADS, async (entry) => ({
+    entry,
+    ...(await checkSegment({ bucket, listed: sizes, isFull: false }, entry.object, entry)),
+  }))
+  const history = checked.flatMap(({ entry, segment }) => (segment ? entry : []))
+  const missing = checked.flatMap(({ entry, segment }) => (segment ? [] : entry))
   const lost = missing.filter((entry) => !store.hasFileOf(entry))
-  const needed = keysOf({ manifest, history })
+  const needed = await new MemberKeys(bucket).neededBy({ manifest, history })
   const unknown = [...sizes].flatMap(([key, bytes]) =>
     key.includes('-segment-') && !needed.has(key) ? { bytes } : [],
   )

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { TestMachine } from '../../backup/test-kit/test-backups.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
-import { manifestKeyOf } from '../format/tier-manifest.ts'
+import { encodeDocument } from '../format/document.ts'
+import { keysOf, manifestKeyOf } from '../format/tier-manifest.ts'
 import { TestTier } from '../test-kit/test-tier.ts'
 import { TestTools } from '../test-kit/test-tools.ts'
 import { dirFor } from './broker-folders.ts'
@@ -20,8 +21,8 @@ async function checkOwner(tier: TestTier, bodies: readonly string[]) {
   assert.deepEqual([tier.status.role, tier.status.problem], ['owner', undefined])
   const more = await tier.send('orders', 1)
   await tier.checkSwept()
-  const queue = tier.store.queues.existing('orders', 0)
-  assert.deepEqual([queue?.localStart, queue?.nextOffset], [0, bodies.length + more.length])
+  assert.deepEqual(await tier.bodies('orders'), [...bodies, ...more])
+  assert.deepEqual(await new TestTools(tier).verify(true), [])
 }
 
 const stop = (tier: TestTier) => tier.done(tier.test.close())
@@ -139,6 +140,28 @@ describe('tier take-over', () => {
     await checkOwner(await tools.start(), bodies)
   })
 
+  it('keeps the old members of a volume that is newer than the store', async () => {
+    const tier = new TestTier({ tier: { runsMax: 0 }, store: { commitLogFileBytes: 8192 } })
+    const bodies: string[] = []
+    const copies = []
+    while (bodies.length < 300 && !tier.store.segments.all.some(({ members }) => members)) {
+      bodies.push(...(await tier.send('orders', 3, 2400)))
+      await tier.clock.advance(10_000)
+      copies.push({
+        disk: tier.disk.copy({ clock: tier.clock }),
+        end: tier.store.log.end,
+        bodies: [...bodies],
+      })
+    }
+    const [first, second] = tier.store.segments.all
+      .flatMap(({ members }) => members ?? [])
+      .map(({ name }) => Number.parseInt(name, 10))
+    const copy = copies.find(({ end }) => first && second && end >= first && end < second) ?? assert.fail()
+    const tools = new TestTools(tier, copy.disk)
+    await tools.takeOver({ acceptsLoss: true })
+    await checkOwner(await tools.start(), copy.bodies)
+  })
+
   const damages: Record<string, (key: string) => 'lost' | 'spoiled' | false> = {
     'damaged manifests': (key) => key.includes('manifests') && 'spoiled',
     'missing manifests': (key) => key.includes('manifests') && 'lost',
@@ -168,5 +191,51 @@ describe('tier take-over', () => {
     await assert.rejects(tools.takeOver(), /has no manifest/)
     await tools.takeOver({ acceptsLoss: true })
     await checkOwner(await tools.start(), bodies)
+  })
+})
+
+describe('tier verify', () => {
+  it('finds each missing, short or damaged object, and writes nothing', async () => {
+    const { tier } = await filled()
+    await stop(tier)
+    const [tools, published] = [new TestTools(tier, tier.disk), await tier.published()]
+    tier.bucket.fateOf = (kind) => void assert.match(kind, /get|list/)
+    for (const key of [...keysOf(published), manifestKeyOf(published.manifest.number)]) {
+      const path = `broker-a/${key}`
+      const content = tier.bucket.objects.get(path) ?? assert.fail()
+      for (const bytes of [1, content.length]) {
+        tier.bucket.objects.set(path, Buffer.alloc(bytes, 7))
+        assert.match((await tools.verify(bytes > 1)).join(), new RegExp(key))
+      }
+      tier.bucket.objects.set(path, content)
+    }
+    spoil(tier, published.history[0]?.object, 5000)
+    assert.deepEqual(await tools.verify(), [])
+    assert.match((await tools.verify(true)).join(), /orders\/0 from offset 0/)
+    lose(tier, published.history[0]?.object)
+    assert.match((await tools.verify()).join(), /is missing.*orders\/0 from offset 0/)
+  })
+
+  it('finds a gap in the archive, and overlapping runs', async () => {
+    const { tier } = await filled()
+    const { history, manifest } = await tier.published()
+    const snapshot = { ...manifest.snapshot, log: { ...manifest.snapshot?.log, pieces: [] } }
+    tier.bucket.objects.set(`broker-a/${manifest.history}`, encodeDocument([...history, ...history]))
+    tier.bucket.objects.set(
+      `broker-a/${manifestKeyOf(manifest.number)}`,
+      encodeDocument({ ...manifest, snapshot }),
+    )
+    assert.match((await new TestTools(tier).verify()).join(), /both have orders.*lacks the log offsets/)
+  })
+
+  it('does not report what the owner deletes meanwhile', async () => {
+    const { tier } = await filled()
+    const piece = `broker-a/${(await tier.published()).manifest.snapshot?.log.pieces[0]?.key}`
+    tier.bucket.fateOf = (kind, key) => {
+      if (kind !== 'get' || key !== piece) return undefined
+      for (let count = 0; count < 3; count++) tier.test.put({ topic: 'filler', body: '.'.repeat(9000) })
+      return { delayMs: 200_000 }
+    }
+    assert.deepEqual([await new TestTools(tier).verify(true), tier.bucket.objects.has(piece)], [[], false])
   })
 })
