@@ -227,7 +227,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     ({ broker: { store } }) => {
       const { cleanForciblyRatio, isCleanForciblyEnabled, warningRatio } = store.settings.retention
       const early =
-        isCleanForciblyEnabled && !store.tier?.isOn ? one(cleanForciblyRatio, { action: 'delete' }) : []
+        isCleanForciblyEnabled && !store.isTiered ? one(cleanForciblyRatio, { action: 'delete' }) : []
       return [...early, ...one(warningRatio, { action: 'refuse' })]
     },
   ),

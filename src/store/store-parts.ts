@@ -111,6 +111,8 @@ export abstract class StoreParts {
   keeper: Keeper | undefined
   /** Set before `open` if the broker has a bucket. */
   tier: Tier | undefined
+  /** Whether another replica has written to a bucket. Set by the broker. */
+  hasTieredGroup: () => boolean = () => false
   /** Called when a failed write has removed messages, after their producers were told. Set by the broker. */
   onRolledBack: () => void = () => undefined
   /**
@@ -261,7 +263,7 @@ export abstract class StoreParts {
       settings,
       log,
       onChange: () => this.intake.update(),
-      mustSort: () => this.tier?.isOn === true,
+      mustSort: () => this.isTiered,
       onMeasured: (freeBytes) => this.retention.measured(freeBytes),
     })
     const parts = { host, log, segments, queues, index, settings, checksums, entryChecksums }
@@ -347,6 +349,11 @@ export abstract class StoreParts {
 
   abstract get isOpen(): boolean
   abstract recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined
+
+  /** Whether messages stay for the time of the bucket. A replica that lacks its URL can still lead, so it keeps them too. */
+  get isTiered(): boolean {
+    return this.tier ? this.tier.isOn : this.hasTieredGroup()
+  }
 
   /** Why messages are rejected now; undefined while they are accepted. */
   get refusal(): string | undefined {

@@ -1,14 +1,18 @@
 import type { Bucket } from '../base/bucket.ts'
+import { pushAll } from '../base/lists.ts'
 import { sideBySide } from '../base/side-by-side.ts'
 import type { MessageStore } from '../store/message-store.ts'
+import { entryOf, type ManifestEntry } from '../store/segments/manifest.ts'
 import type { Segment } from '../store/segments/run.ts'
 import { logEndOf } from '../store/segments/segment-files.ts'
-import { readDirectory } from './format/manifest-log.ts'
+import { ObjectFault, readDirectory } from './format/manifest-log.ts'
 import type { HistoryEntry, Published } from './format/tier-manifest.ts'
 
 const READS = 16
 /** In the manifest of the segments: the number of the last manifest of the bucket that has changed it. */
 export const SEEN_NOTE = 'tierManifest'
+
+type Found = Awaited<ReturnType<typeof readDirectory>> & { readonly entry: HistoryEntry }
 
 /** Makes the history of the bucket a part of this store. Its runs replace those that this store has sorted itself. */
 export class Adoption {
@@ -30,7 +34,7 @@ export class Adoption {
   /**
    * One call at a time.
    * @param sharedEnd offset up to which the history is about this log
-   * @returns whether the store has all of it
+   * @returns whether the store has all of it that can be read
    * @throws BucketError; the disk's error
    */
   async apply({ history, manifest }: Published, sharedEnd: number): Promise<boolean> {
@@ -41,31 +45,66 @@ export class Adoption {
     const due = history.filter(({ name }) => logEndOf(name) <= end)
     const fresh = due.filter(({ object }) => !this.#taken.has(object))
     const notes = { [SEEN_NOTE]: String(manifest.number) }
-    const unknown = await this.#markOwn(fresh, notes)
-    const add = await sideBySide(unknown, READS, async (entry) =>
-      segments.remote.take(entry, await readDirectory(this.#bucket, entry.object, entry)),
-    )
     const isComplete = due.length === history.length
+    const { cut, unknown } = await this.#markOwn(fresh, notes)
+    const found = await this.#read(unknown)
+    // without an unreadable segment, this store still needs what that would have replaced
+    const isWhole = isComplete && found.length === unknown.length
+    // whole segments return if this store has dropped them early. Without their neighbours, a queue would have a gap
+    if (isWhole) pushAll(found, await this.#read(cut))
     const objects = new Set(due.map(({ object }) => object))
-    const folded = new Set(add.flatMap(({ members = [] }) => members.map(({ object }) => object)))
-    const isGone = ({ object }: Segment): boolean =>
-      (isComplete || folded.has(object)) && object !== undefined && !objects.has(object)
-    if (add.length > 0) await segments.remote.sync()
-    if (add.length > 0 || segments.all.some(isGone))
-      await segments.exclusive(() =>
-        segments.commit({ add, dropSegments: segments.all.filter(isGone), notes }),
-      )
+    await this.#commit(found, { objects, isWhole, notes })
+    const read = new Set(found.map(({ entry }) => entry))
+    for (const entry of unknown) if (!read.has(entry)) objects.delete(entry.object)
     this.#taken = objects
-    this.#complete = isComplete ? history : undefined
-    if (fresh.length > 0) this.#store.tierChanged()
+    this.#complete = isWhole ? history : undefined
+    if (fresh.some(({ object }) => objects.has(object))) this.#store.tierChanged()
     return isComplete
+  }
+
+  /** Leaves out what the bucket has lost. Otherwise one object would keep all brokers from becoming the owner. */
+  async #read(entries: readonly HistoryEntry[]): Promise<Found[]> {
+    const found = await sideBySide(entries, READS, async (entry) => {
+      try {
+        return { entry, ...(await readDirectory(this.#bucket, entry.object, entry)) }
+      } catch (error) {
+        if (!(error instanceof ObjectFault)) throw error
+        this.#store.tier?.noteRead(entry.object, entry.bytes, 'is missing, or has a damaged directory')
+        return []
+      }
+    })
+    return found.flat()
+  }
+
+  /** @param history `objects`: all that are due. `isWhole`: whether the store then has all of it */
+  async #commit(
+    found: readonly Found[],
+    history: { objects: ReadonlySet<string>; isWhole: boolean; notes: Record<string, string> },
+  ): Promise<void> {
+    const { segments } = this.#store
+    const { isWhole, notes, objects } = history
+    const replaced = new Set(found.map(({ entry }) => entry.name))
+    const folded = new Set(
+      found.flatMap(({ directory: { members = [] } }) => members.map(({ name }) => name)),
+    )
+    const isGone = ({ name, object }: Segment): boolean =>
+      replaced.has(name) || ((isWhole || folded.has(name)) && object !== undefined && !objects.has(object))
+    if (found.length === 0 && !segments.all.some(isGone)) return
+    await segments.exclusive(async () => {
+      const add = await sideBySide(found, READS, (each) => segments.remote.take(each.entry, each))
+      await segments.remote.sync()
+      await segments.commit({ add, dropSegments: segments.all.filter(isGone), notes })
+    })
   }
 
   /**
    * Notes the keys of the segments that this store has. That changes no run, so it need not wait for a sort.
-   * @returns the other entries
+   * @returns the entries of which it has other runs, and those that it lacks
    */
-  async #markOwn(entries: readonly HistoryEntry[], notes: Record<string, string>): Promise<HistoryEntry[]> {
+  async #markOwn(
+    entries: readonly HistoryEntry[],
+    notes: Record<string, string>,
+  ): Promise<Record<'cut' | 'unknown', HistoryEntry[]>> {
     const { segments } = this.#store
     await segments.settled()
     const own = new Map(segments.all.map((segment) => [segment.name, segment]))
@@ -79,6 +118,18 @@ export class Adoption {
       segments.remote.protect(segment)
       if (!segments.damage.isIntact(segment)) segments.remote.dropDamaged(segment)
     }
-    return entries.filter(({ name }) => !own.has(name))
+    const isCut = (entry: HistoryEntry): boolean => {
+      const segment = own.get(entry.name)
+      return (
+        segment !== undefined &&
+        !objects.has(segment) &&
+        runsOf(entry) !== runsOf(entryOf(segment, segment.runs))
+      )
+    }
+    return { cut: entries.filter(isCut), unknown: entries.filter(({ name }) => !own.has(name)) }
   }
+}
+
+function runsOf({ parts, whole }: ManifestEntry): string {
+  return JSON.stringify([whole, parts])
 }

@@ -29,7 +29,7 @@ export class DeletedUnread {
   /** Called after log files were deleted. */
   async check(): Promise<void> {
     const { clock, log, offsets, store } = this.#parts
-    const setting = store.tier?.isOn ? 'tieredStoreFileReservedTime' : 'fileReservedTime'
+    const setting = store.isTiered ? 'tieredStoreFileReservedTime' : 'fileReservedTime'
     const slices = new WorkSlices(clock)
     for (const state of [...offsets.all()]) {
       const { group, topic } = state

@@ -29,7 +29,7 @@ export function keepRulesOf({ owner, policies, sizes, starts, store }: Parts): K
   const offsets = new Map(starts.table.all)
   const deletions = new Map(store.deletions.all)
   const { census } = owner
-  const tier = store.tier?.isOn ? tierRulesOf({ policies, sizes, store }) : undefined
+  const tier = store.isTiered ? tierRulesOf({ policies, sizes, store }) : undefined
   const hasOwnRule = (topic: string): boolean => topic === owner.topic || classes.has(topic)
   return {
     hasProtected: tier !== undefined || classes.size > 0 || owner.isUsed,
@@ -40,7 +40,7 @@ export function keepRulesOf({ owner, policies, sizes, starts, store }: Parts): K
     },
     liveOf: (queue) => census?.liveOf(queue),
     isProtected: (topic) => hasOwnRule(topic) || (tier?.protects(topic) ?? false),
-    expiryOf: (topic) => (tier && !hasOwnRule(topic) ? tier.expiryMs : 0),
+    expiryOf: (topic) => (tier?.protects(topic) && !hasOwnRule(topic) ? tier.expiryMs : 0),
     isTiered: (queue) => tier?.isTiered(queue) ?? false,
     deletedEnd: (topic) => deletions.get(topic) ?? 0,
     classOf: ({ queueId, topic }) =>
@@ -48,7 +48,7 @@ export function keepRulesOf({ owner, policies, sizes, starts, store }: Parts): K
         ? `${topic} ${queueId}`
         : (tier?.classOf(topic, classes.get(topic)) ?? classes.get(topic) ?? DEFAULT_CLASS),
     isOutdated: (topic) =>
-      (tier === undefined && store.tier?.isOn === true) ||
+      (tier === undefined && store.isTiered) ||
       (topic === owner.topic && owner.census !== census) ||
       deletions.get(topic) !== store.deletions.all.get(topic) ||
       (policies.of(topic).isProtected && !classes.has(topic)) ||

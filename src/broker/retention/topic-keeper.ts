@@ -57,7 +57,7 @@ export class TopicKeeper implements Keeper {
 
   get hasRules(): boolean {
     const { owner, policies, starts, store } = this.#parts
-    if (store.tier?.isOn || owner.isUsed || starts.table.all.size > 0) return true
+    if (store.isTiered || owner.isUsed || starts.table.all.size > 0) return true
     return policies.isUsed && [...policies.topics()].some((topic) => policies.of(topic).isProtected)
   }
 

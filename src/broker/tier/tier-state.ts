@@ -84,6 +84,7 @@ export class TierState implements BrokerFeature {
 
   constructor(store: MessageStore) {
     this.#store = store
+    store.hasTieredGroup = () => (this.claim?.owners.length ?? 0) > 0 && store.damage.hasReplicas()
   }
 
   get claim(): GroupClaim | undefined {

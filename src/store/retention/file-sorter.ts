@@ -42,6 +42,7 @@ export interface SortedStore {
   readonly queues: ConsumeQueueTable
   readonly segments: Segments
   readonly tier: Tier | undefined
+  readonly isTiered: boolean
   readonly isOpen: boolean
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined
 }
@@ -60,6 +61,8 @@ export interface SortJob {
 interface QueueState {
   /** Offsets from this one on are dead only because the file expires. */
   readonly expiresFrom: number
+  /** See `KeepRules.expiryOf`. */
+  readonly expiryMs: number
   /** Earlier offsets are dead. */
   readonly start: number
   readonly live: LiveOffsets | undefined
@@ -158,7 +161,7 @@ export class FileSorter {
     const state = this.#stateOf(topic, record.queueId)
     if (queueOffset + count > state.expiresFrom) this.expiredTopics.add(topic)
     if (queueOffset + count <= state.next) return !state.queue && queueOffset + count > state.start
-    if (state.live?.has(queueOffset) === false) {
+    if (isDead(record, state)) {
       if (queueOffset === state.next) state.next += count
       return false
     }
@@ -191,7 +194,15 @@ export class FileSorter {
     const expiresFrom = expires ? keptFrom : Number.POSITIVE_INFINITY
     const next = Math.max(start, store.segments.sealedEnd({ topic, queueId }))
     const live = rules.liveOf({ topic, queueId })
-    const state = { expiresFrom, start, live, next, queue: undefined, writer: undefined }
+    const state = {
+      expiresFrom,
+      expiryMs: rules.expiryOf(topic),
+      start,
+      live,
+      next,
+      queue: undefined,
+      writer: undefined,
+    }
     this.#topics.set(topic, (states ?? new Map()).set(queueId, state))
     return state
   }
@@ -227,4 +238,11 @@ export class FileSorter {
     const keysOf = store.settings.index && storedKeysOf
     return dryWriter({ random: host.random, slices: this.#slices, keysOf }, options)
   }
+}
+
+function isDead(
+  { queueOffset, storeTimestampMs }: RecordScan,
+  { expiryMs, live, queue }: QueueState,
+): boolean {
+  return live?.has(queueOffset) === false || (!queue && storeTimestampMs < expiryMs)
 }

@@ -89,7 +89,7 @@ export class ReclaimStep {
   /** The next manifest of the bucket lacks the old segments, so it must be able to name the new ones. */
   async #upload(tier: Tier, old: readonly Segment[], add: readonly Segment[]): Promise<void> {
     await this.#basis.store.segments.settled()
-    if (old.some(({ object }) => object !== undefined)) await tier.replace(add)
+    if (old.some(({ isSuccessor, object }) => isSuccessor || object !== undefined)) await tier.replace(add)
   }
 
   /** Whether two runs can become one. Other runs expire as a whole, so they stay apart. */

@@ -336,7 +336,9 @@ export class Reclaimer {
     // a compressed batch can have more keys than bytes
     const bytesMax = SPACE_FACTOR_MAX * recordBytes + (index?.entryBytes ?? 0)
     if (this.#hasRoom(Math.max(bytesMax, log.files.fileBytes))) return true
-    const state = `${log.minOffset} ${log.end} ${this.#liveBytes}`
+    // with a bucket, records also expire within the log
+    const period = basis.store.isTiered ? Math.floor(basis.host.clock.monoMs() / PATIENCE_MS) : 0
+    const state = `${log.minOffset} ${log.end} ${this.#liveBytes} ${period}`
     const known = this.#measured.get(basis.isExpired)
     const bytes = known?.state === state ? known.bytes : await new FileSorter(basis).measure()
     this.#measured.set(basis.isExpired, { state, bytes })

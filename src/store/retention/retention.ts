@@ -315,7 +315,7 @@ export class Retention {
     const couldSort = keeper?.canSort
     const isOutdated = (): boolean => this.#isStopped || keeper?.canSort !== couldSort
     // with a bucket, a full disk costs no waiting message either
-    const isForced = reason !== 'expired' && !this.#parts.store.tier?.isOn
+    const isForced = reason !== 'expired' && !this.#parts.store.isTiered
     const free = await this.#withoutWaiting(ends.slice(0, due), isForced)
     // deletes no more unexpired files than the disk needs
     const isDue = (): boolean => reason === 'expired' || this.usedRatio() > retention.cleanForciblyRatio

@@ -15,6 +15,7 @@ export function smallSegmentsOf({ store, survey }: StepBasis): Segment[] {
   const bytesMax = Math.min(store.log.files.fileBytes * MERGED_PART, MERGED_BYTES_MAX)
   const bytesOf = ({ queueId, segment, topic }: Run): number =>
     segment.object === undefined &&
+    !segment.isSuccessor &&
     segment.runs.every(
       (run) => run.topic === topic && run.queueId === queueId && !store.segments.damage.overlaps(run),
     )

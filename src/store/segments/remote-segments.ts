@@ -44,7 +44,7 @@ export class RemoteSegments {
     prepare()
     await folder.saveRemoteDirectory(entry.name, sealed)
     const segment = segmentOf(entry, directory, table.isDeleted)
-    segment.isRemote = true
+    segment.isRemote = folder.isRemote(entry)
     return segment
   }
 

@@ -90,6 +90,7 @@ export class RunChange {
 
   #add(run: Run): void {
     const queue = this.#editFor(run)
+    run.segment.hasDeleted ||= !queue
     if (!queue) return
     for (const { end, from } of replacedBy(run, queue.runs))
       this.#replace(queue, { from, end }, partOf(run, Math.max(queue.start?.offset ?? 0, from), end))

@@ -58,6 +58,8 @@ export interface Segment {
   readonly members: readonly Segment[] | undefined
   /** Its key in the bucket, once the manifest there has it as history. */
   object: string | undefined
+  /** Whether it has replaced history, so that the next manifest of the bucket must have it. */
+  isSuccessor?: boolean
   /** Whether only the bucket has it. */
   isRemote: boolean
   /** Whether it has records of a topic whose deletion may be forgotten. */

@@ -1,5 +1,6 @@
 import type { Bucket } from '../../base/bucket.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
+import type { Segments } from '../../store/segments/segments.ts'
 import { readDirectory } from './manifest-log.ts'
 import { keysOf, type Published } from './tier-manifest.ts'
 
@@ -8,9 +9,12 @@ const READS = 4
 /** Finds the objects that only volumes name. It reads each volume once. */
 export class MemberKeys {
   readonly #bucket: Bucket
+  readonly #own: Segments | undefined
   readonly #known = new Map<string, readonly string[]>()
 
-  constructor(bucket: Bucket) {
+  /** @param own its volumes need no request */
+  constructor(bucket: Bucket, own?: Segments) {
+    this.#own = own
     this.#bucket = bucket
   }
 
@@ -25,7 +29,9 @@ export class MemberKeys {
     )
     const unknown = [...entries].filter(([key]) => key.includes('-volume-') && !this.#known.has(key))
     await sideBySide(unknown, READS, async ([key, entry]) => {
-      const { members = [] } = (await readDirectory(this.#bucket, key, entry)).directory
+      const { members = [] } =
+        this.#own?.all.find(({ object }) => object === key) ??
+        (await readDirectory(this.#bucket, key, entry)).directory
       this.#known.set(
         key,
         members.flatMap(({ object }) => object ?? []),

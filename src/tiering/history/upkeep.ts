@@ -142,9 +142,9 @@ export class Upkeep {
   }
 }
 
-/** Changes when a segment loses a run, as by a rewrite or the deletion of a topic. */
+/** Changes when a segment gets another key or loses a run, as by a rewrite or the deletion of a topic. */
 function markOf(segments: readonly Segment[]): string {
-  return segments.map(({ runs }) => runs.length).join()
+  return segments.map(({ object, runs }) => `${object} ${runs.length}`).join()
 }
 
 function isWasteful(segment: Segment, liveBytes: number): boolean {

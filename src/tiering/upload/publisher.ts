@@ -43,8 +43,6 @@ export class Publisher {
   readonly #log: LogArchive
   readonly #files: FileArchive
   readonly #snapshots: Snapshots
-  /** Segments that replace history, whatever the settings of their topics are now. */
-  readonly #successors = new WeakSet<Segment>()
   /** A manifest that the bucket may have. */
   #doubted: Published | undefined
   /** The segments and deletions from which the published history follows. */
@@ -57,7 +55,7 @@ export class Publisher {
     const { epoch, snapshot } = claimed.manifest
     const writer = new ObjectWriter(bucket, random, epoch)
     this.published = claimed
-    this.sweeper = new Sweeper({ clock: host.clock, bucket, settings })
+    this.sweeper = new Sweeper({ clock: host.clock, segments: store.segments, bucket, settings })
     this.upkeep = new Upkeep({
       store,
       bucket,
@@ -103,7 +101,7 @@ export class Publisher {
     await this.offer(segments)
     if (!segments.every((segment) => this.#uploads.copies.get(segment)?.isIntact))
       throw new MqError('busy', 'a new segment is damaged')
-    for (const segment of segments) this.#successors.add(segment)
+    for (const segment of segments) segment.isSuccessor = true
   }
 
   /**
@@ -112,7 +110,10 @@ export class Publisher {
    */
   async publishHistory(): Promise<boolean> {
     const { deletions, log, segments } = this.#parts.broker.store
-    const waiting = this.#uploads.missing.filter(this.#historyTest())
+    const lost = segments.local.filter(
+      (each) => this.sweeper.lost.has(each.object) && !this.#uploads.copies.has(each),
+    )
+    const waiting = [...lost, ...this.#uploads.missing.filter(this.#historyTest())]
     const step = firstOf(waiting, ({ bytes }) => bytes)
     await this.#uploads.upload(step)
     const isHistory = this.#historyTest()
@@ -122,11 +123,14 @@ export class Publisher {
     const basis = { segments: segments.all, rest: `${log.minOffset} ${[...deletions.all].join()}` }
     const isSame = basis.segments === this.#basis?.segments && basis.rest === this.#basis.rest
     const { entries = [], old = [] } = this.upkeep.take() ?? {}
-    if (added.size > 0 || old.length > 0 || !isSame) {
+    // the two differ if this store could not adopt its own regrouping
+    const isAdopted =
+      this.published.history.length === segments.all.filter(({ object }) => object !== undefined).length
+    if (added.size > 0 || old.length > 0 || !isSame || !isAdopted) {
       const kept = segments.all.filter((segment) => !old.includes(segment))
       const history = [
         ...kept.flatMap((segment) =>
-          historyOf(segment, { object: segment.object ?? added.get(segment)?.key }),
+          historyOf(segment, { object: added.get(segment)?.key ?? segment.object }),
         ),
         ...entries,
       ]
@@ -178,7 +182,7 @@ export class Publisher {
     this.#log.pieces = this.#log.pieces.filter(({ key }) => !lost.has(key))
     this.#files.files = this.#files.files.filter(({ extents }) => !extents.some(([key]) => lost.has(key)))
     for (const [segment, { key }] of this.#uploads.copies)
-      if (lost.has(key) && !this.#successors.has(segment)) this.#uploads.copies.delete(segment)
+      if (lost.has(key) && !segment.isSuccessor) this.#uploads.copies.delete(segment)
     this.#basis = undefined
   }
 
@@ -186,7 +190,7 @@ export class Publisher {
     const { keeper, store } = this.#parts.broker
     let rules: ReturnType<typeof keeper.rules> | undefined
     return (segment) => {
-      if (this.#successors.has(segment)) return true
+      if (segment.isSuccessor || segment.object !== undefined) return true
       // replicas compact by themselves, and a mix of their results could bring back deleted keys
       if (segment.logEnd > store.log.minOffset || segment.label === COMPACTED_CLASS) return false
       rules ??= keeper.rules()

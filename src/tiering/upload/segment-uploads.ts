@@ -53,10 +53,10 @@ export class SegmentUploads {
   prune(): void {
     const { disk, segments } = this.#parts
     const all = new Set(segments.all)
-    for (const [segment, { isIntact }] of this.copies) {
+    for (const [segment, { isIntact, key }] of this.copies) {
       // one that is not committed yet has its file
       const isGone = !all.has(segment) && !disk.statSync(segments.remote.pathOf(segment))
-      if (isGone || segment.object !== undefined || (!isIntact && segments.damage.isIntact(segment)))
+      if (isGone || segment.object === key || (!isIntact && segments.damage.isIntact(segment)))
         this.copies.delete(segment)
     }
   }

@@ -2,6 +2,7 @@ import type { Bucket } from '../../base/bucket.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
+import type { Segments } from '../../store/segments/segments.ts'
 import { MemberKeys } from '../format/member-keys.ts'
 import { epochOf, numberOf, type Published, type TierManifest } from '../format/tier-manifest.ts'
 
@@ -11,6 +12,7 @@ const PAUSE_MS_MAX = 3_600_000
 interface Parts {
   readonly clock: Clock
   readonly bucket: Bucket
+  readonly segments: Segments
   readonly settings: { readonly deleteDelayMs: number }
 }
 
@@ -32,7 +34,7 @@ export class Sweeper {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#members = new MemberKeys(parts.bucket)
+    this.#members = new MemberKeys(parts.bucket, parts.segments)
   }
 
   /**

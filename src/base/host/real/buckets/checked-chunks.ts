@@ -1,8 +1,11 @@
 import { crc32 } from 'node:zlib'
 import { type Body, BucketError } from '../../../bucket.ts'
+import { nativeChecksums } from '../native-checksums.ts'
 
 /** Small enough to show the progress of a slow upload. */
 const CHUNK_BYTES_MAX = 1 << 20
+
+const sum = nativeChecksums()?.crc32 ?? crc32
 
 /**
  * The chunks of a body. The last byte follows the check of length and CRC, so even a server that ignores checksums
@@ -17,7 +20,7 @@ export async function* checkedChunks(body: Body, url: string): AsyncGenerator<Bu
       const part = chunk.subarray(at, at + CHUNK_BYTES_MAX)
       bytes += part.length
       if (bytes > body.bytes) throw new BucketError(`${url} is longer than ${body.bytes} bytes`)
-      crc = crc32(part, crc)
+      crc = sum(part, crc)
       if (bytes === body.bytes) last = Buffer.from(part.subarray(-1))
       yield last ? part.subarray(0, -1) : part
     }

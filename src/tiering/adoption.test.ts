@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { TestTier } from './test-kit/test-tier.ts'
+
+function loseFirstObject({ bucket, store }: TestTier) {
+  const segment = store.segments.runsOf({ topic: 'a', queueId: 0 })[0]?.segment
+  assert.ok(bucket.objects.delete(`broker-a/${segment?.object}`))
+}
+
+describe('a store and its history', () => {
+  it('uploads a lost object again while it has the file', async () => {
+    const tier = new TestTier({
+      retention: { fileReservedHours: 0.05 },
+      capacityBytes: 8 * 2 ** 20,
+      store: { commitLogFileBytes: 2 ** 18 },
+    })
+    const sent = await tier.send('a', 80, 20_000)
+    await tier.clock.advance(30_000)
+    loseFirstObject(tier)
+    await tier.clock.advance(200_000)
+    assert.deepEqual([tier.store.segments.bytes, await tier.bodies('a'), tier.status.faults], [0, sent, []])
+  })
+
+  it('becomes the owner although the manifest names a lost object', async () => {
+    let tier = new TestTier()
+    await tier.send('a', 100)
+    await tier.offload()
+    loseFirstObject(tier)
+    tier.setOutage(true)
+    tier.broker.deletions.deleteTopic('a')
+    await tier.clock.advance(30_000)
+    tier = await tier.restart()
+    tier.setOutage(false)
+    await tier.checkSwept()
+    assert.deepEqual([tier.status.role, tier.status.problem], ['owner', undefined])
+  })
+
+  it('has no gap if expired messages return with a longer retention', async () => {
+    const retention = { tieredHours: 0.1 }
+    let tier = new TestTier({ retention })
+    await tier.send('big', 800)
+    await tier.clock.advance(20_000)
+    const sent = await tier.send('a', 60)
+    await tier.clock.advance(200_000)
+    await tier.send('b', 60)
+    sent.push(...(await tier.send('a', 5)))
+    await tier.offload()
+    tier.setOutage(true)
+    await tier.clock.advance(200_000)
+    retention.tieredHours = 72
+    tier = await tier.restart()
+    tier.setOutage(false)
+    await tier.clock.advance(30_000)
+    assert.deepEqual(await (await tier.restart()).bodies('a'), sent)
+  })
+
+  it('frees an expired log file without room to sort it', async () => {
+    const tier = new TestTier({
+      retention: { fileReservedHours: 0.02, tieredHours: 0.02 },
+      capacityBytes: 32 * 2 ** 20,
+      store: { commitLogFileBytes: 2 ** 21 },
+    })
+    await tier.send('a', 250, 20_000)
+    await tier.clock.advance(5000)
+    tier.disk
+      .openSync('/other', 'create')
+      .writeSync([Buffer.alloc(tier.store.diskSpace().freeBytes - 1_700_000, 1)], 0)
+    await tier.clock.advance(200_000)
+    assert.deepEqual([tier.store.log.files.fileCount, tier.store.refusal], [1, undefined])
+  })
+
+  it('keeps the messages at a replica that lacks the URL', async () => {
+    const tier = new TestTier()
+    await tier.clock.advance(1000)
+    tier.setOutage(true)
+    tier.store.tier = undefined
+    tier.store.damage.hasReplicas = () => true
+    const sent = await tier.send('a', 200)
+    await tier.clock.advance(20_000)
+    assert.ok((await tier.done(tier.store.deleteExpired())) > 0)
+    assert.deepEqual(await tier.bodies('a'), sent)
+  })
+})
