@@ -10,6 +10,7 @@ import { retentionSchedules } from './retention/retention-schedules.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
 import { spreadSchedules } from './spread/spread-schedules.ts'
 import { storeSchedules } from './store/store-schedules.ts'
+import { tieringSchedules } from './tiering/tiering-schedules.ts'
 
 /** All kinds, in the order in which they run. */
 export const scheduleKinds: readonly ScheduleKind[] = [
@@ -21,6 +22,7 @@ export const scheduleKinds: readonly ScheduleKind[] = [
   spreadSchedules,
   grpcSchedules,
   retentionSchedules,
+  tieringSchedules,
   queueSchedules,
   mqttSchedules,
   catalogueSchedules,

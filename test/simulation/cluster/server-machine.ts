@@ -103,14 +103,18 @@ export class ServerMachine extends Machine {
     this.clock.after(RESTART_MS, () => this.start())
   }
 
-  async #start(): Promise<System> {
-    const { host } = this
-    const config = await loadConfig(host, {
+  loadConfig(): ReturnType<typeof loadConfig> {
+    return loadConfig(this.host, {
       flags: this.#flags,
       file: undefined,
       isInsecureOpen: true,
       environment: {},
     })
+  }
+
+  async #start(): Promise<System> {
+    const { host } = this
+    const config = await this.loadConfig()
     const system = new System({
       host,
       config,

@@ -1,3 +1,4 @@
+import type { OpenBucket } from '#ternmq/base/bucket.ts'
 import { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import type { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
@@ -25,6 +26,7 @@ export interface World {
   readonly log: Logger
   /** The highest feature level of the programs. Default: the newest. */
   readonly level?: number | undefined
+  readonly bucketsOf?: (machine: Machine) => OpenBucket
 }
 
 /** A machine with one process. After a crash, the next process uses the same disk. */
@@ -79,7 +81,8 @@ export class Machine {
 
   #newDisk(original?: FaultyDisk): FaultyDisk {
     const clock = { nowMs: () => this.clock.nowMs() }
-    const options = { clock, capacityBytes: this.capacityBytes, onNewPath: noteNewPath }
+    const id = `${this.address} ${this.#processCount}`
+    const options = { id, clock, capacityBytes: this.capacityBytes, onNewPath: noteNewPath }
     return original?.copy(options) ?? new FaultyDisk(options)
   }
 
@@ -89,8 +92,9 @@ export class Machine {
   }
 
   #newHost(): Host {
-    const { level = RELEASE.level, network, random, log } = this.#world
+    const { bucketsOf, level = RELEASE.level, network, random, log } = this.#world
     return {
+      ...(bucketsOf && { openBucket: bucketsOf(this) }),
       clock: this.clock,
       disk: this.disk,
       log: labelledLog(log, () => ({ on: this.address })),

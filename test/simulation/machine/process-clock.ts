@@ -6,6 +6,8 @@ import type { SimulatedProcess } from './simulated-process.ts'
  * not fire while the process is suspended or dead.
  */
 export class ProcessClock implements Clock {
+  /** Timers that have neither fired nor been cancelled. */
+  timerCount = 0
   readonly #clock: Clock
   readonly #process: SimulatedProcess
   /** Offset of the wall clock. */
@@ -34,15 +36,20 @@ export class ProcessClock implements Clock {
   }
 
   after(delayMs: number, callback: () => void): Timer {
-    let isCancelled = false
+    let isPending = true
+    this.timerCount++
     const timer = this.#clock.after(delayMs, () =>
       this.#process.run(() => {
-        if (!isCancelled) callback()
+        if (!isPending) return
+        isPending = false
+        this.timerCount--
+        callback()
       }),
     )
     return {
       cancel: () => {
-        isCancelled = true
+        if (isPending) this.timerCount--
+        isPending = false
         timer.cancel()
       },
     }

@@ -22,6 +22,8 @@ export interface SitePlan {
   readonly isExpiring: boolean
   /** Whether it begins at level 4, where records are carried. */
   readonly isOld: boolean
+  /** Another address for a single broker. */
+  readonly host?: string
 }
 
 const NAMESRV = '10.0.0.9'
@@ -50,7 +52,7 @@ export class RetentionSite {
     this.namesrv = new ServerMachine(world, NAMESRV, { part: 'namesrv', flags, capacityBytes })
     this.machines = HOSTS.slice(0, SHAPES.indexOf(shape) + 1).map(
       (host, index) =>
-        new ServerMachine(world, host, {
+        new ServerMachine(world, plan.host ?? host, {
           part: 'broker',
           capacityBytes,
           flags: { ...shared, ...roleOf(shape, index) },

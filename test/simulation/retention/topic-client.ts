@@ -84,9 +84,9 @@ export class TopicClient {
   }
 
   /** Reads only after an acknowledgement, because a leader that was replaced can still serve its old state. */
-  async act(): Promise<void> {
+  async act(actions = this.plan.actions): Promise<void> {
     const { host, random, tally } = this.#parts
-    const action = draw(random, this.plan.actions as Record<Action, number>)
+    const action = draw(random, actions as Record<Action, number>)
     const seat = this.link.seat
     const isDone = await this.#actions[action]()
     host.log.debug(

@@ -43,6 +43,7 @@ export class TopicLedger {
   readonly #plan: TopicPlan
   readonly #keptMs: number
   readonly #sent = new Map<string, Sent>()
+  #deletionCount = 0
 
   /** @param brokerMs the retention of a topic without a setting */
   constructor(plan: TopicPlan, brokerMs: number) {
@@ -77,6 +78,23 @@ export class TopicLedger {
     for (const sent of this.#sent.values()) if (sent.state === 'stored') sent.state = 'deleted'
     this.start = 0
     this.end = 0
+    this.#deletionCount++
+  }
+
+  /** @returns a function for the case that any of the changes after this call may be lost */
+  mark(): () => void {
+    const [{ end, start }, deletionCount] = [this, this.#deletionCount]
+    const states = new Map([...this.#sent.values()].map((sent) => [sent, sent.state]))
+    return () => {
+      let bytesLeft = this.#plan.keptBytes ?? Number.POSITIVE_INFINITY
+      for (const sent of [...this.#sent.values()].reverse()) {
+        bytesLeft -= sent.value.length + OVERHEAD_BYTES_MAX
+        const isDropped = sent.state === 'stored' && ((sent.offset ?? 0) < this.start || bytesLeft < 0)
+        if (isDropped || sent.state !== states.get(sent)) sent.state = 'unknown'
+      }
+      this.start = deletionCount === this.#deletionCount ? start : 0
+      this.end = deletionCount === this.#deletionCount ? end : 0
+    }
   }
 
   /** @throws AssertionError if the reading lacks a record, or has one too many */

@@ -22,6 +22,8 @@ export type FailedSync = 'rewritable' | 'spoiled' | 'reverted'
 export interface FaultyDiskOptions {
   /** Provides modification times. */
   readonly clock: Pick<Clock, 'nowMs'>
+  /** Begins the `FileStat.id` of its folders. Default: they have none. */
+  readonly id?: string
   /** See `MemoryDisk`. */
   readonly letterCase?: LetterCase | undefined
   /**
@@ -236,7 +238,9 @@ export class FaultyDisk implements Disk {
   }
 
   statSync(path: string): FileStat | undefined {
-    return this.#faults.perform({ kind: 'stat', path }, () => this.#live.statSync(path))
+    const { id } = this.#options
+    const stat = this.#faults.perform({ kind: 'stat', path }, () => this.#live.statSync(path))
+    return id !== undefined && stat?.isDirectory ? { ...stat, id: id + path } : stat
   }
 
   setModifiedSync(path: string, modifiedMs: number): void {

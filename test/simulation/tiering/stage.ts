@@ -1,0 +1,20 @@
+import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import type { Random } from '#ternmq/base/host.ts'
+import type { World } from '../machine/machine.ts'
+import type { Notes } from '../schedule-kind.ts'
+
+/** What all parts of a schedule share. */
+export type Stage = World & Notes
+
+export const BROKER_NAME = 'kept'
+export const INTERVAL_MS = 700
+export const DELETE_DELAY_MS = 1000
+
+export function oneOf<Item>(random: Random, items: readonly Item[]): Item | undefined {
+  return items[below(random, items.length)]
+}
+
+export function noteEvent({ log, tally }: Stage, event: string, fields: object = {}): void {
+  log.info(fields, `EVENT ${event}`)
+  tally.add(event)
+}

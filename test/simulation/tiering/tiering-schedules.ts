@@ -1,0 +1,69 @@
+import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
+import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
+import { SimulationClock } from '../machine/simulation-clock.ts'
+import type { Notes, ScheduleKind } from '../schedule-kind.ts'
+import { timedLog } from '../timed-log.ts'
+import { requestFaults } from './faulty-bucket.ts'
+import { stories } from './stories.ts'
+import { AIMS, faults } from './tiering-faults.ts'
+import { type RunPlan, TieringRun } from './tiering-run.ts'
+
+const START_MS = 1_795_000_000_000
+
+type Layout = readonly [RunPlan['shape'], keyof typeof stories]
+
+/** Each cycle of seeds begins with these, which cost the most CPU time. */
+const REPLICATED: readonly Layout[] = [
+  ['group', 'plain'],
+  ['pair', 'failover'],
+  ['group', 'emptyReplica'],
+  ['pair', 'emptyReplica'],
+  ['pair', 'failover'],
+  ['group', 'replacement'],
+]
+const CYCLE = 50
+const LONE = ['plain', 'replacement', 'plain', 'stranger', 'plain', 'replacement', 'plain'] as const
+/** It has no factor in common with the other two cycles, so each layout gets volumes. */
+const FOLD_CYCLE = 33
+
+/** Schedules of tiered storage. */
+export const tieringSchedules: ScheduleKind = {
+  name: 'tiering',
+  about: 'brokers with a bucket that is slow, fails and damages objects, and changes of its owner',
+  count: 500,
+  shortCount: 20,
+  expected: [
+    'new history',
+    'swept segment',
+    'fold',
+    'powerLoss',
+    'reading at a replica',
+    'trim',
+    'recreate',
+    'queue ack',
+  ],
+  rare: [
+    ...Object.keys(faults),
+    ...Object.keys(AIMS).map((aim) => `crash at ${aim}`),
+    ...Object.keys(requestFaults).flatMap((fault) => [`${fault} request`, `${fault} manifest`]),
+    ...['flipped', 'truncated', 'missing'].map((fault) => `${fault} object`),
+    ...['dead', 'paused', 'running'].map((fate) => `replacement of a ${fate} owner`),
+    ...['unfold', 'copied store', 'empty store', 'empty replica with history', 'repeated restore'],
+    ...['promotion of a lagging slave', 'remote history of a small disk'],
+  ],
+  run: runSchedule,
+}
+
+async function runSchedule(seed: number, notes: Notes): Promise<void> {
+  const random = new SeededRandom(`tiering ${seed}`)
+  const clock = new SimulationClock(START_MS)
+  const log = timedLog(notes.log, clock)
+  const network = new SimulatedNetwork(clock, random.fork('network'), { cutShare: 0 })
+  const [shape, story] = REPLICATED[seed % CYCLE] ?? ['single', LONE[seed % LONE.length] ?? 'plain']
+  const plan = { shape, folds: seed % FOLD_CYCLE === REPLICATED.length, isSmall: below(random, 6) === 0 }
+  log.info({ ...plan, story }, 'PLAN')
+  const run = new TieringRun({ ...notes, clock, log, network, random }, plan)
+  await stories[story](run)
+  await run.end()
+}
