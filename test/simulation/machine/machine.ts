@@ -81,8 +81,7 @@ export class Machine {
 
   #newDisk(original?: FaultyDisk): FaultyDisk {
     const clock = { nowMs: () => this.clock.nowMs() }
-    const id = `${this.address} ${this.#processCount}`
-    const options = { id, clock, capacityBytes: this.capacityBytes, onNewPath: noteNewPath }
+    const options = { id: this.address, clock, capacityBytes: this.capacityBytes, onNewPath: noteNewPath }
     return original?.copy(options) ?? new FaultyDisk(options)
   }
 

@@ -20,7 +20,7 @@ import { tablesOf, userOf } from './table-data.ts'
 
 /** The values of tables that the clients of a cell, or the time, change. All others must stay. */
 const CHANGING =
-  /^(delayOffset|transaction\w+|producerIds|queueHolders)\.json|^consumerOffset\.json.*@(resumed|popped|CID_)/
+  /^(delayOffset|transaction\w+|producerIds|queueHolders)\.json|^tierClaim\.json.*owners|^consumerOffset\.json.*@(resumed|popped|CID_)/
 
 /** A comparison of replicas costs more CPU time than seconds of their work. */
 const COMPARE_MS = 2500
@@ -34,7 +34,12 @@ const HEAD_START_MS = 500
  */
 export async function runCell(cell: Cell, log: Logger): Promise<void> {
   const { damage, ending, images, logDamage, name, role } = cell
-  const replicas = new Replicas(images.shape, { seed: name, log, disks: images[ending] })
+  const replicas = new Replicas(images.shape, {
+    seed: name,
+    log,
+    disks: images[ending],
+    objects: images.objects?.[ending],
+  })
   const { machines } = replicas
   const damaged = machines[ROLES[role].index] as ServerMachine
   for (const each of [damage, logDamage]) if (each) inflict(damaged.disk, each)
@@ -61,6 +66,7 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
     () =>
       check.missing ??
       replicas.problem ??
+      tierProblemOf(damaged) ??
       damageLeft(cell, damaged) ??
       differenceOf(machines.map(tablesOf)) ??
       differenceOf(machines.map(queuesOf)) ??
@@ -70,6 +76,13 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
   )
   await replicas.finish('the search by key', check.findByKey())
   checkKept(cell, damaged)
+}
+
+function tierProblemOf({ system }: ServerMachine): string | undefined {
+  const status = system?.broker?.tiering?.status()
+  return status && status.role !== 'owner'
+    ? `I58: the leader does not own the bucket: ${status.problem}`
+    : undefined
 }
 
 /** The slave is promoted while its master is down. If it refuses, the master returns for a planned change. */

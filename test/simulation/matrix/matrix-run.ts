@@ -14,6 +14,9 @@ import { buildImages, type StoreImages } from './store-images.ts'
 /** Number of cells with `--short`. */
 export const SHORT_CELL_COUNT = 30
 
+/** Their cells have images of their own, with a bucket. */
+const TIER_FILES = /tier(-seat|Claim)\.json/
+
 interface MatrixOptions {
   /** Selects cells by name. */
   readonly pattern: RegExp
@@ -68,18 +71,20 @@ export async function runMatrix(print: (line: string) => void, options: MatrixOp
 }
 
 async function allCells(roles: readonly Role[], seed: number): Promise<Cell[]> {
-  const built: Partial<Record<Shape, Record<'plain' | 'sorted', StoreImages>>> = {}
+  const built: Partial<Record<Shape, Record<'plain' | 'sorted' | 'tiered', StoreImages>>> = {}
   const cells: Cell[] = []
   for (const role of roles) {
     const { shape } = ROLES[role]
     built[shape] ??= {
       plain: await buildImages(shape, silent),
       sorted: await buildImages(shape, silent, { isSorted: true }),
+      tiered: await buildImages(shape, silent, { isTiered: true }),
     }
-    const { plain, sorted } = built[shape]
+    const { plain, sorted, tiered } = built[shape]
     cells.push(
       ...cellsOf(role, plain, seed),
       ...cellsOf(role, sorted, seed, SEGMENT_FILES).filter(({ file }) => file),
+      ...cellsOf(role, tiered, seed, TIER_FILES).filter(({ file }) => file),
     )
   }
   return cells

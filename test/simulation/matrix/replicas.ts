@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict'
 import type { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
+import { MemoryObjects } from '#ternmq/base/host/simulated/memory-bucket.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Logger } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { type Client, ClientError, connect } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-// a server loads it on demand, which would take real time
+// a server loads them on demand, which would take real time
 import '#ternmq/gateways/kafka/gateway-code.ts'
+import '#ternmq/server/system/tier-code.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
 import { KAFKA_PORT } from '../kafka/kafka-link.ts'
@@ -54,6 +56,7 @@ const settings = {
 export class Replicas {
   readonly shape: Shape
   readonly clock = new SimulationClock(START_MS)
+  readonly bucket = new MemoryObjects(this.clock)
   readonly machines: readonly ServerMachine[]
   readonly clientMachine: Machine
   readonly #world: World
@@ -61,8 +64,16 @@ export class Replicas {
   #operator: Client | undefined
   #lastError = 'none'
 
-  /** @param options `disks` are copied. Default: empty ones */
-  constructor(shape: Shape, options: { seed: string; log: Logger; disks?: readonly FaultyDisk[] }) {
+  /** @param options `disks` are copied. Default: empty ones. With `objects`, the replicas have a bucket */
+  constructor(
+    shape: Shape,
+    options: {
+      seed: string
+      log: Logger
+      disks?: readonly FaultyDisk[]
+      objects?: ReadonlyMap<string, Buffer> | undefined
+    },
+  ) {
     const { clock } = this
     const random = new SeededRandom(options.seed)
     const log = timedLog(options.log, clock)
@@ -71,7 +82,13 @@ export class Replicas {
       log.error(fields, text)
     }
     const network = new SimulatedNetwork(clock, random.fork('network'), { slowShare: 0, cutShare: 0 })
-    const world = { clock, random, network, log: { ...log, error } }
+    const world: World = {
+      bucketsOf: () => (_settings, folder) => this.bucket.open(folder),
+      clock,
+      random,
+      network,
+      log: { ...log, error },
+    }
     this.shape = shape
     this.#world = world
     this.machines =
@@ -84,6 +101,9 @@ export class Replicas {
       capacityBytes: CAPACITY_BYTES,
     })
     this.clientMachine = new Machine(world, '10.0.1.1', CAPACITY_BYTES)
+    for (const [key, content] of options.objects ?? []) this.bucket.objects.set(key, content)
+    if (options.objects)
+      for (const machine of this.machines) machine.configure({ tieredStoreUrl: 's3://memory' })
     if (options.disks) clock.pass(RESUME_MS)
     for (const [index, disk] of options.disks?.entries() ?? []) this.machines[index]?.replaceDisk(disk)
   }

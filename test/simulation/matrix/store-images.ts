@@ -26,15 +26,17 @@ export interface StoreImages extends Readonly<Record<Ending, readonly FaultyDisk
   readonly earlier: readonly (readonly FaultyDisk[])[]
   readonly producers: readonly Producers[]
   readonly tables: readonly string[]
+  /** The content of their bucket, if they have one. */
+  readonly objects: Readonly<Record<Ending, ReadonlyMap<string, Buffer>>> | undefined
 }
 
 /** Fills replicas in three rounds, with checkpoints and a leader change between them. */
 export async function buildImages(
   shape: Shape,
   log: Logger,
-  { isSorted = false } = {},
+  { isSorted = false, isTiered = false } = {},
 ): Promise<StoreImages> {
-  const replicas = new Replicas(shape, { seed: shape, log })
+  const replicas = new Replicas(shape, { seed: shape, log, objects: isTiered ? new Map() : undefined })
   const { clock, machines } = replicas
   const leader = machines[LEADER] as ServerMachine
   const copies = (): FaultyDisk[] => machines.map(({ disk }) => disk.copy())
@@ -69,9 +71,11 @@ export async function buildImages(
   }
   await replicas.until(() => replicas.problem)
   const [killed, tables] = [copies(), tablesOf(leader)]
+  const objectsAtKill = new Map(replicas.bucket.objects)
   const others = machines.filter((machine) => machine !== leader)
   // a Raft leader would hand over, and a master needs its slave until it has stopped
   for (const { system } of shape === 'group' ? [...others, leader] : [leader, ...others])
     await replicas.finish('the stop', Promise.resolve(system?.close()))
-  return { shape, earlier, producers, tables, killed, stopped: copies() }
+  const objects = isTiered ? { killed: objectsAtKill, stopped: replicas.bucket.objects } : undefined
+  return { shape, objects, earlier, producers, tables, killed, stopped: copies() }
 }

@@ -92,12 +92,12 @@ export class RetentionSite {
   }
 
   /** Requests a planned change. Like the other commands, it returns why it has failed. */
-  handTo(machine: ServerMachine): Promise<string | undefined> {
+  handTo(machine: ServerMachine, isForced = true): Promise<string | undefined> {
     return this.plan.shape === 'group'
       ? this.#command(this.leading, RequestCode.TERN_TRANSFER_LEADER, {
           name: `n${this.machines.indexOf(machine)}`,
         })
-      : this.#command(machine, RequestCode.TERN_PROMOTE_SLAVE, { isForced: 'true' })
+      : this.#command(machine, RequestCode.TERN_PROMOTE_SLAVE, { isForced: String(isForced) })
   }
 
   cleanLog(machine: ServerMachine): Promise<string | undefined> {

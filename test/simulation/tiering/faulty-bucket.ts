@@ -107,7 +107,7 @@ export class FaultyBucket extends MemoryObjects {
       path,
     })
     if (fault !== 'slow' && fault !== 'late') return { delayMs, fault }
-    const longMs = below(random, (fault === 'late' ? 5 : 2) * DELETE_DELAY_MS)
+    const longMs = below(random, (fault === 'late' ? 4 : 2) * DELETE_DELAY_MS)
     this.#disturb(longMs)
     return { delayMs: longMs, ...(fault === 'late' && { fault }) }
   }

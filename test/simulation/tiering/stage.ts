@@ -1,13 +1,23 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { World } from '../machine/machine.ts'
+import type { SitePlan } from '../retention/retention-site.ts'
 import type { Notes } from '../schedule-kind.ts'
 
 /** What all parts of a schedule share. */
 export type Stage = World & Notes
 
+export interface RunPlan {
+  readonly shape: SitePlan['shape']
+  /** Whether the history becomes long enough for volumes. */
+  readonly folds: boolean
+  /** Whether files leave the disk only because it fills. */
+  readonly isSmall: boolean
+  readonly isBrief: boolean
+}
+
 export const BROKER_NAME = 'kept'
-export const INTERVAL_MS = 700
+export const INTERVAL_MS = 1000
 export const DELETE_DELAY_MS = 1000
 
 export function oneOf<Item>(random: Random, items: readonly Item[]): Item | undefined {

@@ -19,12 +19,11 @@ const SWEEP_MS = 3 * DELETE_DELAY_MS
 
 async function plain(run: TieringRun): Promise<void> {
   await run.begin()
-  await run.advance(2000)
 }
 
 /** I59: an empty or copied store with the same URL writes nothing. */
 async function stranger(run: TieringRun): Promise<void> {
-  const { bucket, stage } = run
+  const { stage } = run
   await run.begin()
   await untilArchived(run)
   const { machine } = spareOf(run)
@@ -32,8 +31,6 @@ async function stranger(run: TieringRun): Promise<void> {
   noteEvent(stage, isCopy ? 'copied store' : 'empty store')
   if (isCopy) machine.replaceDisk(run.leader.disk)
   machine.start()
-  run.faults.start()
-  await run.advance(2 * INTERVAL_MS)
   const status = () => machine.system?.broker?.tiering?.status()
   await run.until(() =>
     status()?.problem?.includes('belongs to')
@@ -41,19 +38,15 @@ async function stranger(run: TieringRun): Promise<void> {
       : `I59: a second store is ${status()?.role}: ${status()?.problem}`,
   )
   const { delete: deletions, put } = status()?.requests ?? assert.fail()
-  assert.equal(
-    put.count + deletions.count,
-    0,
-    `I59: a second store has changed the bucket of ${bucket.ledger.last?.manifest.storeId}`,
-  )
+  assert.equal(put.count + deletions.count, 0, 'I59: a second store has changed the bucket')
   await run.finish(run.stop(machine))
 }
 
 async function replacement(run: TieringRun): Promise<void> {
   await run.begin()
   await untilArchived(run)
-  await run.finish(run.load.stop())
-  await replace(run, draw(run.stage.random, { dead: 1, paused: 2, running: 2 }))
+  await interrupt(run)
+  await replace(run, draw(run.stage.random, { dead: 1, paused: 1, running: 1 }))
 }
 
 /** I60: a replacement has all that was acknowledged before its snapshot. I59: the former owner refuses sends. */
@@ -70,7 +63,7 @@ async function replace(run: TieringRun, fate: 'dead' | 'paused' | 'running'): Pr
   machine.start()
   run.site = site
   await run.resume()
-  await run.advance(SWEEP_MS)
+  await run.advance(fate === 'paused' ? SWEEP_MS : INTERVAL_MS)
   if (fate === 'dead') return
   run.faults.stop()
   for (const { process } of former.machines) process.resume()
@@ -143,14 +136,10 @@ async function failover(run: TieringRun): Promise<void> {
   for (const each of site.machines) each.configure({ inSyncReplicas: '1', strictReplication: 'false' })
   master.configure({ brokerRole: 'ASYNC_MASTER' })
   await run.begin()
-  // a promotion takes no tables from the archive
-  load.deletes = false
   await untilArchived(run)
-  await run.advance(Math.max(bucket.calmFromMs - stage.clock.monoMs(), 1000))
   for (const other of [slave, site.namesrv]) stage.network.partition(master.address, other.address)
-  await run.advance(below(stage.random, 2000))
-  bucket.faultShare = 0
-  await run.finish(load.stop())
+  await run.advance(below(stage.random, 1000))
+  await interrupt(run)
   master.process.pause()
   const { atMs, log } = bucket.ledger.last?.manifest.snapshot ?? assert.fail()
   const lags = (slave.system?.broker?.store.log.end ?? 0) < log.end
@@ -161,7 +150,7 @@ async function failover(run: TieringRun): Promise<void> {
   let refusal: string | undefined
   await run.until(async () => {
     if (site.leading === slave) return undefined
-    refusal = await run.finish(site.handTo(slave))
+    refusal = await run.finish(site.handTo(slave, false))
     return refusal?.includes('tier restore') ? undefined : `the slave is not promoted: ${refusal}`
   })
   noteEvent(
@@ -171,7 +160,6 @@ async function failover(run: TieringRun): Promise<void> {
   )
   if (!site.leading) return replace(run, 'dead')
   load.loseFrom(atMs)
-  load.deletes = true
   await run.finish(load.start())
   await run.advance(SWEEP_MS)
   process.resume()
@@ -180,6 +168,15 @@ async function failover(run: TieringRun): Promise<void> {
   site.replace(master)
   stage.network.refuse(master.address, false)
   stage.network.healAll()
+}
+
+/** Stops the clients, mostly while the owner is in the middle of a round. */
+async function interrupt(run: TieringRun): Promise<void> {
+  const { bucket, faults, load, site } = run
+  faults.aim('outage', () => bucket.cutOff([site.leading ?? []].flat(), INTERVAL_MS))
+  await run.advance(INTERVAL_MS)
+  faults.stop()
+  await run.finish(load.stop())
 }
 
 async function untilArchived(run: TieringRun): Promise<void> {

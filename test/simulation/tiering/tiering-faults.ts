@@ -10,7 +10,7 @@ import { DELETE_DELAY_MS, noteEvent, oneOf, type Stage } from './stage.ts'
 
 /** With weights. */
 export const faults = {
-  crash: 3,
+  crash: 5,
   diskCrash: 2,
   stop: 1,
   pause: 1,
@@ -33,7 +33,7 @@ export const AIMS = {
 
 type Fault = keyof typeof faults
 
-const REST_MS_MAX = 5000
+const REST_MS_MAX = 3000
 const DISK_STEPS_MAX = 30
 
 /** The faults that must lose nothing. */
@@ -59,7 +59,7 @@ export class TieringFaults {
 
   start(): void {
     const { clock, random } = this.#stage
-    this.#nextMs = clock.monoMs() + below(random, REST_MS_MAX)
+    this.#nextMs = clock.monoMs() + below(random, REST_MS_MAX / 2)
     this.#bucket.faultShare = oneOf(random, [0, 0.01, 0.04]) ?? 0
   }
 
@@ -76,8 +76,8 @@ export class TieringFaults {
     for (const machine of machines) if (machine.disk.hasCrashed) this.#crash(machine)
     const machine = clock.monoMs() >= this.#nextMs && oneOf(random, [leading, ...machines])
     if (!machine) return
-    const fault = draw(random, faults)
-    if (!this.#isAllowed(fault)) return
+    let fault = draw(random, faults)
+    while (!this.#isAllowed(fault)) fault = draw(random, faults)
     this.#nextMs = clock.monoMs() + 1000 + below(random, REST_MS_MAX)
     if (below(random, 3) === 0) this.#begin(fault, machine)
     else this.aim(fault, () => this.#isOn && this.#isAllowed(fault) && this.#begin(fault, machine))

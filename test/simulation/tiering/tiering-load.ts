@@ -1,4 +1,5 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { decodeMessages } from '#ternmq/protocol/message/message-codec.ts'
 import type { RetentionSite } from '../retention/retention-site.ts'
@@ -7,11 +8,11 @@ import type { Read } from '../retention/topic-ledger.ts'
 import type { TopicPlan } from '../retention/topic-plans.ts'
 import { ID } from '../retention/topic-readings.ts'
 import { QueueClient } from './queue-client.ts'
-import type { Stage } from './stage.ts'
+import type { RunPlan, Stage } from './stage.ts'
 
 const PAUSE_MS_MAX = 1200
 const SENDS = { produce: 4, send: 1 }
-const large = { valueBytesMax: 10_000, actions: SENDS }
+const large = { valueBytesMax: 12_000, actions: SENDS }
 const forever = { ...large, keptMs: Number.POSITIVE_INFINITY }
 const trimmed = { ...forever, name: 'trimmed', actions: { ...SENDS, trim: 2 } }
 const recreated = { ...forever, name: 'recreated', actions: { ...SENDS, recreate: 1 } }
@@ -41,18 +42,15 @@ export class TieringLoad {
   readonly #clients: readonly TopicClient[]
   readonly #queue: QueueClient | undefined
   readonly #marks: { readonly owner: object; readonly atMs: number; readonly undo: () => void }[] = []
-  #loops: Promise<void>[] = []
-  #isSending = false
+  readonly #actions = new Map<TopicClient, Promise<void>>()
+  #stopCount = 0
 
-  constructor(stage: Stage, site: () => RetentionSite, isOneClass: boolean) {
-    const { random, tally } = stage
+  constructor(stage: Stage, site: () => RetentionSite, { folds, isBrief }: RunPlan) {
+    const { tally } = stage
+    const random = new RepeatingRandom(stage.random.u32())
     const left = [...OTHERS]
-    const plans = isOneClass
-      ? ONE_CLASS
-      : [
-          { ...forever, name: 'all', valueBytesMax: 3000 },
-          ...[2, 5].flatMap((count) => left.splice(below(random, count), 1)),
-        ]
+    const drawn = (isBrief ? [6] : [2, 5]).flatMap((count) => left.splice(below(random, count), 1))
+    const plans = folds ? ONE_CLASS : [{ ...forever, name: 'all' }, ...drawn]
     const parts = {
       host: site().access.host,
       leader: () => site().access.leader(),
@@ -61,7 +59,7 @@ export class TieringLoad {
     this.#stage = stage
     this.#site = site
     this.#clients = plans.map((plan) => new TopicClient({ ...parts, random, tally }, plan))
-    this.#queue = below(random, 3) === 0 ? new QueueClient(stage) : undefined
+    this.#queue = below(random, isBrief ? 8 : 2) === 0 ? new QueueClient(stage) : undefined
     for (const { ledger } of this.#clients) this.#mark(ledger)
     if (this.#queue) this.#mark(this.#queue)
   }
@@ -69,13 +67,12 @@ export class TieringLoad {
   async start(): Promise<void> {
     for (const { link } of this.#clients) link.drop()
     await Promise.all(this.#clients.map((client) => client.create()))
-    this.#isSending = true
-    this.#loops = this.#clients.map((client) => this.#loop(client))
+    for (const client of this.#clients) void this.#loop(client)
   }
 
   async stop(): Promise<void> {
-    this.#isSending = false
-    await Promise.all(this.#loops)
+    this.#stopCount++
+    await Promise.all(this.#actions.values())
   }
 
   /** Allows the loss of all that was not acknowledged before a time. Call it after `stop`. */
@@ -115,10 +112,11 @@ export class TieringLoad {
   }
 
   async #loop(client: TopicClient): Promise<void> {
-    while (this.#isSending) {
+    for (const stopCount = this.#stopCount; stopCount === this.#stopCount; ) {
       const { leading } = this.#site()
       if (leading) this.#queue?.act(leading)
-      await client.act(this.deletes ? client.plan.actions : SENDS)
+      this.#actions.set(client, client.act(this.deletes ? client.plan.actions : SENDS))
+      await this.#actions.get(client)
       this.#mark(client.ledger)
       if (this.#queue) this.#mark(this.#queue)
       await client.link.pause(below(this.#stage.random, PAUSE_MS_MAX))
@@ -127,6 +125,13 @@ export class TieringLoad {
 
   #mark(owner: { mark(): () => void }): void {
     this.#marks.push({ owner, atMs: this.#stage.clock.nowMs(), undo: owner.mark() })
+  }
+}
+
+/** Long random values would take a tenth of the CPU time. */
+class RepeatingRandom extends SeededRandom {
+  override bytes(count: number): Buffer {
+    return Buffer.alloc(count, super.bytes(61))
   }
 }
 

@@ -6,21 +6,13 @@ import type { ServerMachine } from '../cluster/server-machine.ts'
 import { RetentionSite, type SitePlan } from '../retention/retention-site.ts'
 import { isStep } from '../retention/segment-jobs.ts'
 import { FaultyBucket } from './faulty-bucket.ts'
-import { BROKER_NAME, DELETE_DELAY_MS, INTERVAL_MS, type Stage } from './stage.ts'
+import { BROKER_NAME, DELETE_DELAY_MS, INTERVAL_MS, type RunPlan, type Stage } from './stage.ts'
 import { TieringFaults } from './tiering-faults.ts'
 import { TieringLoad } from './tiering-load.ts'
 
 const MIB = 1024 * 1024
 const STEP_MS = 200
 const WAIT_MS_MAX = 90_000
-
-export interface RunPlan {
-  readonly shape: SitePlan['shape']
-  /** Whether the history becomes long enough for volumes. */
-  readonly folds: boolean
-  /** Whether files leave the disk only because it fills. */
-  readonly isSmall: boolean
-}
 
 /** The brokers, bucket, clients and faults of one schedule, and the steps that all stories share. */
 export class TieringRun {
@@ -38,7 +30,7 @@ export class TieringRun {
     this.#plan = plan
     this.bucket = new FaultyBucket(stage)
     this.site = this.newSite({ shape: plan.shape })
-    this.load = new TieringLoad(stage, () => this.site, plan.folds)
+    this.load = new TieringLoad(stage, () => this.site, plan)
     this.faults = new TieringFaults(stage, () => this.site, this.bucket)
   }
 
@@ -76,7 +68,7 @@ export class TieringRun {
         bucket.ledger.needed.some((key) => key.includes('-volume-')) ? undefined : 'nothing is folded',
       )
     load.deletes = true
-    await this.advance(3000 + below(this.stage.random, 3000))
+    await this.advance((this.#plan.isBrief ? 1 : 3) * (1400 + below(this.stage.random, 1000)))
   }
 
   /** Starts the clients and the faults. */

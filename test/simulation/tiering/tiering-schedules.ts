@@ -5,9 +5,10 @@ import { SimulationClock } from '../machine/simulation-clock.ts'
 import type { Notes, ScheduleKind } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { requestFaults } from './faulty-bucket.ts'
+import type { RunPlan } from './stage.ts'
 import { stories } from './stories.ts'
 import { AIMS, faults } from './tiering-faults.ts'
-import { type RunPlan, TieringRun } from './tiering-run.ts'
+import { TieringRun } from './tiering-run.ts'
 
 const START_MS = 1_795_000_000_000
 
@@ -22,10 +23,10 @@ const REPLICATED: readonly Layout[] = [
   ['pair', 'failover'],
   ['group', 'replacement'],
 ]
-const CYCLE = 50
-const LONE = ['plain', 'replacement', 'plain', 'stranger', 'plain', 'replacement', 'plain'] as const
+const CYCLE = 150
+const LONE = ['plain', 'replacement', 'plain', 'stranger', 'plain', 'plain', 'plain'] as const
 /** It has no factor in common with the other two cycles, so each layout gets volumes. */
-const FOLD_CYCLE = 33
+const FOLD_CYCLE = 101
 
 /** Schedules of tiered storage. */
 export const tieringSchedules: ScheduleKind = {
@@ -61,7 +62,9 @@ async function runSchedule(seed: number, notes: Notes): Promise<void> {
   const log = timedLog(notes.log, clock)
   const network = new SimulatedNetwork(clock, random.fork('network'), { cutShare: 0 })
   const [shape, story] = REPLICATED[seed % CYCLE] ?? ['single', LONE[seed % LONE.length] ?? 'plain']
-  const plan = { shape, folds: seed % FOLD_CYCLE === REPLICATED.length, isSmall: below(random, 6) === 0 }
+  const folds = seed % FOLD_CYCLE === REPLICATED.length
+  const isBrief = shape === 'single' && !folds && below(random, 16) > 0
+  const plan = { shape, folds, isBrief, isSmall: !isBrief && below(random, 3) === 0 }
   log.info({ ...plan, story }, 'PLAN')
   const run = new TieringRun({ ...notes, clock, log, network, random }, plan)
   await stories[story](run)
