@@ -69,7 +69,8 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
       tierProblemOf(damaged) ??
       damageLeft(cell, damaged) ??
       differenceOf(machines.map(tablesOf)) ??
-      differenceOf(machines.map(queuesOf)) ??
+      // entries in a bucket cannot be read at once, and all replicas share them
+      (images.objects ? undefined : differenceOf(machines.map(queuesOf))) ??
       differenceOf(machines.map(engineStateOf)) ??
       logDifferenceOf(machines),
     COMPARE_MS,
@@ -124,6 +125,8 @@ function checkKept(cell: Cell, machine: ServerMachine): void {
   const kept = images.tables.filter((line) => !(mayRejoin && line.startsWith('kafkaGroups.json')))
   const lost = kept.find((line) => !tables.has(line) && !CHANGING.test(line))
   assert(lost === undefined, `a table has lost ${lost}`)
+  // with a bucket, log files of this age are sorted
+  if (images.objects) return
   const before = images[ending][0] ?? assert.fail()
   for (const path of pathsIn(before, LOG_FOLDER).filter((each) => !SEGMENT_FILES.test(each))) {
     const old = contentOf(before, path) ?? assert.fail()

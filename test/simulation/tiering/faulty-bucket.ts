@@ -72,7 +72,7 @@ export class FaultyBucket extends MemoryObjects {
   /** Damages some needed objects, until an operator puts them back. A manifest or list keeps one intact half. */
   damage(forMs: number): void {
     const { clock, random } = this.#stage
-    for (const key of this.ledger.needed.filter(() => below(random, 3) === 0)) {
+    for (const key of this.ledger.needed.filter(() => below(random, 2) === 0)) {
       const content = Buffer.from(this.ledger.contentOf(key) ?? [0])
       const fault = /manifests|-list-/.test(key)
         ? 'flipped'

@@ -93,6 +93,7 @@ export class TieringRun {
     stage.log.info({}, 'FAULTS END')
     await this.finish(load.stop())
     await this.recover()
+    if (below(stage.random, 4) === 0) await this.#readDamaged()
     await this.advance(bucket.calmFromMs - stage.clock.monoMs())
     await this.until(() => site.problem ?? this.#unsettled())
     await this.until(() => this.finish(load.audit()))
@@ -154,6 +155,14 @@ export class TieringRun {
     })
     await this.until(() => (isDone ? undefined : `I14: a call never ends: ${this.site.problem}`))
     return work
+  }
+
+  /** A reading may fail, but must skip nothing. */
+  async #readDamaged(): Promise<void> {
+    this.bucket.damage(INTERVAL_MS)
+    await this.finish(this.load.audit())
+    if (this.site.leading?.system?.broker?.tiering?.status().faults.length)
+      this.stage.tally.add('reading of a damaged object')
   }
 
   /** I58 */

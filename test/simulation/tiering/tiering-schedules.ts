@@ -28,6 +28,9 @@ const LONE = ['plain', 'replacement', 'plain', 'stranger', 'plain', 'plain', 'pl
 /** It has no factor in common with the other two cycles, so each layout gets volumes. */
 const FOLD_CYCLE = 101
 
+/** From this seed on, all runs are long, and most have replicas or volumes. */
+const LONG_FROM = 1_000_000
+
 /** Schedules of tiered storage. */
 export const tieringSchedules: ScheduleKind = {
   name: 'tiering',
@@ -51,7 +54,7 @@ export const tieringSchedules: ScheduleKind = {
     ...['flipped', 'truncated', 'missing'].map((fault) => `${fault} object`),
     ...['dead', 'paused', 'running'].map((fate) => `replacement of a ${fate} owner`),
     ...['unfold', 'copied store', 'empty store', 'empty replica with history', 'repeated restore'],
-    ...['promotion of a lagging slave', 'remote history of a small disk'],
+    ...['promotion of a lagging slave', 'reading of a damaged object', 'remote history of a small disk'],
   ],
   run: runSchedule,
 }
@@ -61,9 +64,15 @@ async function runSchedule(seed: number, notes: Notes): Promise<void> {
   const clock = new SimulationClock(START_MS)
   const log = timedLog(notes.log, clock)
   const network = new SimulatedNetwork(clock, random.fork('network'), { cutShare: 0 })
-  const [shape, story] = REPLICATED[seed % CYCLE] ?? ['single', LONE[seed % LONE.length] ?? 'plain']
-  const folds = seed % FOLD_CYCLE === REPLICATED.length
-  const isBrief = shape === 'single' && !folds && below(random, 16) > 0
+  const isLong = seed >= LONG_FROM
+  const [shape, story] = REPLICATED[seed % (isLong ? 10 : CYCLE)] ?? [
+    'single',
+    LONE[seed % LONE.length] ?? 'plain',
+  ]
+  const folds = isLong
+    ? below(random, shape === 'single' ? 2 : 6) === 0
+    : seed % FOLD_CYCLE === REPLICATED.length
+  const isBrief = shape === 'single' && !isLong && !folds && below(random, 16) > 0
   const plan = { shape, folds, isBrief, isSmall: !isBrief && below(random, 3) === 0 }
   log.info({ ...plan, story }, 'PLAN')
   const run = new TieringRun({ ...notes, clock, log, network, random }, plan)
