@@ -39,7 +39,7 @@ export class Adoption {
    */
   async apply({ history, manifest }: Published, sharedEnd: number): Promise<boolean> {
     if (history === this.#complete) return true
-    const { log, segments } = this.#store
+    const { log } = this.#store
     // a run would hide earlier records of its queue that are only in the log here
     const end = Math.min(log.files.isEmpty ? log.end : log.minOffset, sharedEnd)
     const due = history.filter(({ name }) => logEndOf(name) <= end)
