@@ -93,6 +93,7 @@ import { TimerSchedule } from './timer/timer-schedule.ts'
 import { transactionDiversion } from './transaction/transaction-diversion.ts'
 import { Transactions } from './transaction/transactions.ts'
 import { QueueViews } from './view/queue-views.ts'
+import { RemoteLoads } from './view/remote-loads.ts'
 
 /** Creates a feature that is not part of the core, such as the state of a protocol. */
 export interface FeatureFactory<Feature extends BrokerFeature = BrokerFeature> {
@@ -217,6 +218,7 @@ export class Broker extends Lifecycle {
       topicStarts: retained.starts,
       hasOneScope: this.topicRetention.hasOneScope,
       sources: [retained],
+      remoteLoads: new RemoteLoads({ ...base, log: new SparseLog(log, clock) }),
       scopeOf: (group) => claims.scopeOf(group),
     })
     this.messages = new MessageQuery(store, producers, this.topicRetention, this.topics.isLocked)

@@ -2,7 +2,6 @@ import { type Sample, SERIES_MAX } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
-import { remoteStoredMs } from '../broker/offsets/stored-time.ts'
 import { groupExists, hasLag, isSubscribed, lagIn } from '../broker/offsets/unread.ts'
 import { ownLagIn } from '../broker/retry/retry-lags.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
@@ -108,7 +107,7 @@ class LagReading {
   /** @returns whether only the bucket has this message */
   #addRemoteAge(lag: Lag, queue: ConsumeQueue, offset: number): boolean {
     const { store } = this.#broker
-    const storedMs = remoteStoredMs(store, queue, offset)
+    const storedMs = store.sealed.remoteMs(queue, offset)
     if (storedMs !== undefined) lag.latencyMs = Math.max(lag.latencyMs, store.time.ageMs(storedMs))
     return storedMs !== undefined
   }

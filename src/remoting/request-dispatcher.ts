@@ -1,9 +1,10 @@
 import { isOutOfFiles, MqError, messageOf } from '../base/errors.ts'
 import type { Logger } from '../base/host.ts'
 import type { LongRequests } from '../base/long-requests.ts'
+import { LOADS_MAX, NotLoaded } from '../base/not-loaded.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
 import { ClientVersion } from '../protocol/frame/client-version.ts'
-import type { HeaderScan } from '../protocol/frame/header-scan.ts'
+import { HeaderScan } from '../protocol/frame/header-scan.ts'
 import { commandOf } from '../protocol/frame/remoting-command.ts'
 import { type Handler, type HandlerFamily, Request, type Response } from '../protocol/frame/request.ts'
 import { requestCodeName } from '../protocol/frame/request-code.ts'
@@ -98,6 +99,8 @@ export class RequestDispatcher implements RequestSink {
   readonly #log: Logger
   readonly #handlers = new Map<number, Handler>()
   readonly #fastHandlers = new Map<number, FastHandler>()
+  /** Of the requests that are repeated. */
+  readonly #loadCounts = new WeakMap<HeaderScan, number>()
 
   constructor(log: Logger) {
     this.#log = log
@@ -141,10 +144,40 @@ export class RequestDispatcher implements RequestSink {
         watch?.responded({})
       } else this.#dispatchSlow(connection, header, bodyAt, bodyEnd, { check, watch })
     } catch (error) {
+      if (error instanceof NotLoaded && (this.#loadCounts.get(header) ?? 0) < LOADS_MAX) {
+        void this.#repeat(connection, header, bodyEnd, { loaded: error.loaded, watch })
+        return
+      }
       watch?.failed(error)
       // the stream cannot be parsed any further, so the connection is closed
       if (error instanceof MqError && (error.kind === 'badFrame' || error.kind === 'badHeader')) throw error
       this.refuse(connection, header.code, header, error)
+    }
+  }
+
+  /** Dispatches a request again when its record has come from the bucket, as its client could do after `busy`. */
+  async #repeat(
+    connection: RemotingConnection,
+    header: HeaderScan,
+    bodyEnd: number,
+    { loaded, watch }: { readonly loaded: NotLoaded['loaded']; readonly watch: Watch | undefined },
+  ): Promise<void> {
+    const frame = Buffer.from(header.buffer.subarray(header.at, bodyEnd))
+    const copy = new HeaderScan()
+    copy.read(frame, 0, header.end - header.at, header.serializeType)
+    this.#loadCounts.set(copy, (this.#loadCounts.get(header) ?? 0) + 1)
+    connection.began()
+    connection.countKept(frame.length)
+    try {
+      const failure = await loaded
+      if (failure) throw failure.error
+      if (!connection.isClosed) this.dispatch(connection, copy, copy.end, frame.length)
+    } catch (error) {
+      watch?.failed(error)
+      this.refuse(connection, copy.code, copy, error)
+    } finally {
+      connection.countKept(-frame.length)
+      connection.ended()
     }
   }
 

@@ -1,6 +1,7 @@
 import { MqError, messageOf } from '../base/errors.ts'
 import type { DiskLock, DiskSpace } from '../base/host.ts'
 import { LOCK_FILE } from '../base/locked-disk.ts'
+import { unlessRemote } from '../base/not-loaded.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
 import type { AppendPipeline } from './append/append-pipeline.ts'
 import { type Durability, durabilityFor } from './append/durability.ts'
@@ -342,6 +343,11 @@ export class MessageStore extends StoreParts {
     return this.records.messages.at(physicalOffset)
   }
 
+  /** Like `recordAt`, for starts, sends and the topics that stay on the disk. A remote record can count as missing. */
+  localRecordAt(physicalOffset: number): Buffer | undefined {
+    return unlessRemote(() => this.recordAt(physicalOffset))
+  }
+
   /**
    * Returns the record of a queue at this offset, read synchronously, for features that read a
    * queue at a start. Counts and logs a damaged record.
@@ -363,7 +369,7 @@ export class MessageStore extends StoreParts {
 
   /**
    * Reads the bytes of a record of known length asynchronously. The caller must check the record.
-   * @returns undefined when they have expired
+   * @returns undefined when they have expired, or are remote
    * @throws the disk's error
    */
   loadRecord(physicalOffset: number, bytes: number): Promise<Buffer | undefined> {

@@ -53,5 +53,5 @@ async function scanFor(context: VerbContext, { from, key, max, to, topic }: Quer
     context.warn(
       `the index does not have such keys, and only the newest ${counted(scan.count, 'message')} were read. Choose an earlier time, or read all with ${ternmq('message', 'export', topic, '--key', key)}`,
     )
-  return { found, failure: undefined, isCut }
+  return { found, failure: undefined, isCut, unsearchedMs: undefined }
 }

@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { RecordKind } from '../../protocol/body/record-kind.ts'
+import { unsearchedIn } from '../../protocol/body/unsearched.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { type OffsetMessageId, parseOffsetMessageId } from '../../protocol/message/message-id.ts'
@@ -42,6 +43,8 @@ export async function queryMessages(
   readonly found: FoundMessage[]
   readonly failure: string | undefined
   readonly isCut: boolean
+  /** The store time up to which a bucket may have further messages. `failure` then says so. */
+  readonly unsearchedMs: number | undefined
 }> {
   const { cluster } = context
   const placed = await positionsIn(cluster, query.topic)
@@ -55,24 +58,35 @@ export async function queryMessages(
     ...(query.isUnique && { _UNIQUE_KEY_QUERY: true }),
   }
   let isCut = false
+  const remarks: (string | undefined)[] = []
   const { items, failure } = await listOfAll(
     context,
     await cluster.readableOf(query.topic),
     async (broker) => {
       try {
-        const messages = decodeMessages(
-          (await cluster.broker(broker.address, RequestCode.QUERY_MESSAGE, fields)).body,
-        )
+        const { body, remark } = await cluster.broker(broker.address, RequestCode.QUERY_MESSAGE, fields)
+        const messages = decodeMessages(body)
+        if (messages.length < query.max) remarks.push(remark)
         isCut ||= messages.length >= query.max
         return messages.map((message) => placed(broker, message))
       } catch (error) {
-        if (!(error instanceof ClientError) || error.code !== 'notFound') throw error
+        if (!(error instanceof ClientError) || (error.code !== 'notFound' && !unsearchedIn(error.message)))
+          throw error
+        remarks.push(error.message)
         return []
       }
     },
   )
   const found = items.toSorted((one, other) => one.message.storeTimestamp - other.message.storeTimestamp)
-  return { found, failure, isCut }
+  const [gap] = remarks
+    .flatMap((each) => unsearchedIn(each) ?? [])
+    .sort((one, other) => other.untilMs - one.untilMs)
+  return {
+    found,
+    failure: failure ?? (gap && `The result is not complete: ${gap.remark}.`),
+    isCut,
+    unsearchedMs: gap?.untilMs,
+  }
 }
 
 /**
@@ -124,13 +138,22 @@ export async function warnIfHeld(context: Context, found: readonly FoundMessage[
  * @param topic only a unique id needs it
  * @throws ClientError notFound
  */
-export async function byId(context: Context, topic: string | undefined, id: string): Promise<FoundMessage> {
-  const query = { key: id, from: 0, to: TIME_MAX, max: 32, isUnique: true }
+export async function byId(
+  context: Context,
+  topic: string | undefined,
+  id: string,
+  to = TIME_MAX,
+): Promise<FoundMessage> {
+  const query = { key: id, from: 0, to, max: 32, isUnique: true }
   const unique = topic === undefined ? undefined : await queryMessages(context, { topic, ...query })
   const found =
     unique?.found.find(({ message }) => message.properties.get(PropertyName.UNIQ_KEY) === id) ??
     (await byOffsetId(context.cluster, topic, id))
   if (found) return found
+  if (unique?.unsearchedMs !== undefined) {
+    if (unique.unsearchedMs < to) return byId(context, topic, id, unique.unsearchedMs)
+    throw new ClientError('busy', `no message with id ${id} was found. ${unique.failure}`)
+  }
   if (unique?.failure !== undefined)
     throw new ClientError(
       'connectionLost',
@@ -219,7 +242,7 @@ async function messageAt(cluster: Cluster, address: string, offset: number): Pro
   } catch (error) {
     const isResponse =
       error instanceof MqError && !(error instanceof ClientError && error.responseCode === undefined)
-    if (isResponse && error.kind !== 'noPermission') return undefined
+    if (isResponse && error.kind !== 'noPermission' && error.kind !== 'busy') return undefined
     throw error
   }
 }

@@ -2,7 +2,6 @@ import type { MessageProgress } from '../../protocol/body/message-progress.ts'
 import type { OffsetChange } from '../../protocol/body/offset-moves.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import type { Broker } from '../broker.ts'
-import { storedMsAt } from '../offsets/stored-time.ts'
 import type { GroupQueue } from '../pop/pop-order.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
 
@@ -17,7 +16,8 @@ export async function messageProgress(
 ): Promise<MessageProgress> {
   const { clients, consumerFilters, groups, offsetChanges, offsets, pops, store } = broker
   const { group, topic, queueId } = queue
-  const storedMs = await storedMsAt(store, queue, queueOffset)
+  const existing = queueOffset < 0 ? undefined : store.queues.existing(topic, queueId)
+  const storedMs = existing && (await store.search.storedMsAt(existing, queueOffset))
   const state = offsets.find(group, topic)
   const current = subscriptionOf(broker, group, topic)
   // the subscriptions of present members replace earlier ones

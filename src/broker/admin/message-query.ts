@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
+import { whenLoaded } from '../../base/not-loaded.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -45,6 +46,8 @@ interface KeyQuery {
   readonly isHidden?: (record: Buffer) => boolean
   /** Whether to find messages before the start of their queue too. Not for results that a client gets. */
   readonly includesDeleted?: boolean
+  /** See `querySegments`. Without it, a failure of the bucket fails the query. */
+  readonly onIncomplete?: (untilMs: number, error?: unknown) => void
 }
 
 /** Finds single messages by log offset or by key. Of Kafka's transactions it finds the committed records only. */
@@ -148,13 +151,20 @@ export class MessageQuery {
 
   /** The log offsets of the records that may have the key. */
   async #offsetsWith(query: KeyQuery, countMax: number): Promise<Iterable<number>> {
-    const { index, search, segments } = this.#store
+    const { index, search, segments, tier } = this.#store
     if (!index) throw new MqError('notFound', 'the broker has no message index (messageIndexEnable is off)')
     if (countMax === 0) return []
-    const storedMsAt = (physicalOffset: number): Promise<number | undefined> =>
-      search.storedMs(physicalOffset)
-    const hits = await index.query({ ...query, storedMsAt, countMax: countMax + COLLISIONS_MAX })
-    const sorted = await querySegments(segments, { ...query, countMax: countMax + COLLISIONS_MAX })
+    // the search of the segments finds these, within its budget
+    const mayBeRemote = (position: number): boolean => tier !== undefined && search.hasLeftLog(position)
+    const storedMsAt = async (physicalOffset: number): Promise<number | undefined> =>
+      mayBeRemote(physicalOffset) ? undefined : search.storedMs(physicalOffset)
+    const indexed = await index.query({ ...query, storedMsAt, countMax: countMax + COLLISIONS_MAX })
+    const hits = indexed.filter(({ physicalOffset }) => !mayBeRemote(physicalOffset))
+    const sorted = await querySegments(
+      segments,
+      { ...query, countMax: countMax + COLLISIONS_MAX },
+      query.onIncomplete,
+    )
     pushAll(hits, sorted)
     if (sorted.length > 0) hits.sort((one, other) => other.physicalOffset - one.physicalOffset)
     // a message may have the key twice, in KEYS and as its unique key
@@ -175,7 +185,8 @@ export class MessageQuery {
     // the unique key of a batch stands for all its messages
     const isAll = !query.isTag && this.#uniqueKeyOf(stored) === query.key
     for await (const record of search.matching(stored, (properties) => isAll || hasKey(properties, query)))
-      if (!query.isHidden?.(record) && this.#isShown(record, query.includesDeleted)) yield { record, isAll }
+      if (!query.isHidden?.(record) && (await whenLoaded(() => this.#isShown(record, query.includesDeleted))))
+        yield { record, isAll }
   }
 
   /** Whether a record has the requested topic and time. The index only contains hashes and seconds. */

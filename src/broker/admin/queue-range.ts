@@ -51,13 +51,14 @@ export class QueueRange {
     const queueData: ConsumeQueueData[] = []
     const end = Math.min(first + Math.min(count, ENTRIES_MAX), queue.maxOffset)
     const accepts = group === undefined ? undefined : this.#filterOf(group, topic)
+    const remoteEnd = this.#broker.store.sealed.remoteEnd(queue)
     let [readBytes, steps] = [0, 0]
     for (let offset = Math.max(first, queue.localStart); offset < end; offset++) {
       const stored = queue.entrySync(offset)
       const isBatch = stored?.tagsCode === ANY_TAG
       const entry = this.#entryOfMessage(stored, offset)
       if (!entry) continue
-      if (isBatch || accepts?.matchesRecord) readBytes += entry.bytes + READ_BYTES
+      if (isBatch || accepts?.matchesRecord || offset < remoteEnd) readBytes += entry.bytes + READ_BYTES
       if ((readBytes > RECORD_BYTES_MAX || steps > STEPS_MAX) && queueData.length > 0) break
       const { bytes, physicalOffset, tagsCode } = entry
       queueData.push({

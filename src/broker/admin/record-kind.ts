@@ -1,3 +1,4 @@
+import { whenLoaded } from '../../base/not-loaded.ts'
 import type { KindOfRecord } from '../../protocol/body/record-kind.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
@@ -13,12 +14,12 @@ export async function kindOfRecord(
   const queue = views.at({ topic, queueId })?.queue
   if (!queue) return {}
   await producers.whenKnown(queue)
-  const entry = queue.entrySync(offset)
+  const entry = await store.search.entry(queue, offset)
   const physicalOffset = entry && positionOf(entry, offset)
   const bytes = physicalOffset === undefined ? undefined : await store.search.recordAt(physicalOffset)
   const record = new RecordScan()
   if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset ?? 0) !== 'message') return {}
   // the entry of a damaged or compacted record does not lead to it
   if (record.topic !== topic || record.queueId !== queueId || record.queueOffset !== offset) return {}
-  return { kind: producers.kindOf(bytes), physicalOffset }
+  return { kind: await whenLoaded(() => producers.kindOf(bytes)), physicalOffset }
 }

@@ -24,6 +24,8 @@ export interface Plan {
   readonly policy: TopicPolicy
   /** Records before this offset are deleted. */
   readonly start: number
+  /** Whether runs in the bucket precede the clean ones. They are never compacted, so they can have deleted values. */
+  readonly keepsTombstones: boolean
   readonly clean: readonly Run[]
   /** Follows the clean runs. It is empty if only these are written again. */
   readonly dirty: OffsetRange
@@ -82,13 +84,17 @@ export class DueQueues {
     const { isReady, stableEnd, start } = views.of(queue, 'topic', 'stable')
     // a value in another source would outlive its tombstone
     if (!isReady || start < queue.localStart) return undefined
-    const clean = cleanRunsOf(store.segments.runsOf(queue).filter(({ end }) => end > start))
+    const runs = store.segments.runsOf(queue)
+    const ownFrom = Math.max(start, runs.findLast(({ segment }) => segment.object !== undefined)?.end ?? 0)
+    const keepsTombstones = ownFrom > start
+    const clean = cleanRunsOf(runs.filter(({ end }) => end > ownFrom))
     // min.compaction.lag.ms was raised
     if (clean.some(({ bytes, lastStoredMs }) => bytes > 0 && this.#isYoung(lastStoredMs, policy)))
       return undefined
-    const from = clean.at(-1)?.end ?? start
-    const isExpired = clean.some((run) => haveTombstonesExpired(store, aloneMsOf(run), policy))
-    const idle = { queue, policy, start, clean, dirty: { from, end: from }, dirtyBytes: 0 }
+    const from = clean.at(-1)?.end ?? ownFrom
+    const isExpired =
+      !keepsTombstones && clean.some((run) => haveTombstonesExpired(store, aloneMsOf(run), policy))
+    const idle = { queue, policy, start, keepsTombstones, clean, dirty: { from, end: from }, dirtyBytes: 0 }
     const dirt = from < stableEnd ? await this.#dirtOf(idle, stableEnd) : undefined
     const reason = dirt && reasonOf(dirt, policy, urgency)
     const plan = dirt && reason ? { ...idle, dirty: { from, end: dirt.end }, dirtyBytes: dirt.bytes } : idle

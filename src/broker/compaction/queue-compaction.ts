@@ -117,8 +117,9 @@ export class QueueCompaction {
   }
 
   #stretchOf(run: Run): Stretch {
-    const { policy, start } = this.#plan
-    const dropsTombstones = haveTombstonesExpired(this.#parts.store, aloneMsOf(run), policy)
+    const { keepsTombstones, policy, start } = this.#plan
+    const dropsTombstones =
+      !keepsTombstones && haveTombstonesExpired(this.#parts.store, aloneMsOf(run), policy)
     return { from: Math.max(run.from, start), end: run.end, dropsTombstones }
   }
 

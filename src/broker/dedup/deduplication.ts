@@ -7,6 +7,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import { neededRecords } from '../../store/damage/needed-walk.ts'
+import { tracedIn } from '../../store/damage/record-traces.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
@@ -211,14 +212,12 @@ export class Deduplication implements BrokerFeature {
   /** Finds the first message with this scope in the log, if it is still within the window. */
   #stored(scope: string, deletedEnd: number): StoredFirst | undefined {
     const offset = this.#window.find(dedupHash(scope))
-    const bytes = offset === undefined ? undefined : this.#store.recordAt(offset)
-    if (!bytes || offset === undefined || offset < deletedEnd) return undefined
-    const record = this.#record
-    if (record.read(bytes, 0, bytes.length, offset) !== 'message' || dedupScopeOf(record) !== scope)
-      return undefined
+    if (offset === undefined || offset < deletedEnd) return undefined
+    const record = this.#recordAt(offset)
+    if (!record || dedupScopeOf(record) !== scope) return undefined
     if (this.#store.time.ageMs(record.storeTimestampMs) >= this.#settings.dedupWindowMs) return undefined
     const properties = this.#properties
-    properties.read(bytes, record.propertiesAt, record.propertiesEnd)
+    properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     const isDiverted = isSystemTopic(record.topic)
     const queueId = isDiverted
       ? Number(properties.optionalText(PropertyName.REAL_QID) ?? record.queueId)
@@ -229,6 +228,16 @@ export class Deduplication implements BrokerFeature {
       uniqueKeyFromEnd: key < 0 ? 0 : record.propertiesEnd - properties.valueAt(key),
       uniqueKeyBytes: key < 0 ? 0 : properties.valueEnd(key) - properties.valueAt(key),
     })
+  }
+
+  /** A send must not wait for the bucket, so the trace stands for a remote record. */
+  #recordAt(offset: number): RecordScan | undefined {
+    const store = this.#store
+    const bytes = store.localRecordAt(offset)
+    if (bytes)
+      return this.#record.read(bytes, 0, bytes.length, offset) === 'message' ? this.#record : undefined
+    const [traced] = store.tier ? tracedIn(store.segments, { from: offset, end: offset + 1 }) : []
+    return traced
   }
 
   /** Restores segments from files, and reads the parts of the log that they do not cover. */
@@ -267,7 +276,7 @@ export class Deduplication implements BrokerFeature {
     const beginMs = this.#store.time.timeBefore(this.#settings.dedupWindowMs)
     let begin = this.#store.expiredEnd
     for (let start = files.firstOffset; files.has(start); start += files.fileBytes) {
-      const bytes = this.#store.recordAt(start)
+      const bytes = this.#store.localRecordAt(start)
       const isRead = bytes && this.#record.read(bytes, 0, bytes.length, start) === 'message'
       if (!isRead || this.#record.storeTimestampMs >= beginMs) break
       begin = start

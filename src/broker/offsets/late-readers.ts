@@ -1,5 +1,6 @@
 import type { Logger } from '../../base/host.ts'
 import { setNewest } from '../../base/newest.ts'
+import { unlessRemote } from '../../base/not-loaded.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
@@ -108,7 +109,7 @@ export class LateReaders {
     const committed = client === '' ? state.get(queueId) : undefined
     for (const loss of this.#losses) {
       if (loss.number <= checked || !this.#isInLog(loss) || readersAhead.covers(loss.start)) continue
-      const end = queueEndAt(queue, loss.start)
+      const end = this.#endAt(queue, loss, committed)
       if (pullOffset <= end) return false
       // the group has consumed new messages, or an operator has moved it
       if ((committed ?? 0) > end) continue
@@ -118,6 +119,13 @@ export class LateReaders {
       return true
     }
     return false
+  }
+
+  /** A group that has passed all remote records needs no exact end among them. */
+  #endAt(queue: ConsumeQueue, { start }: LogEpoch, committed = 0): number {
+    const remoteEnd = this.#parts.store.sealed.remoteEnd(queue)
+    const exact = (): number => queueEndAt(queue, start)
+    return committed > remoteEnd ? (unlessRemote(exact) ?? remoteEnd) : exact()
   }
 
   /** Empty unless the client has offsets of its own. */

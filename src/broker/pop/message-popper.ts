@@ -262,6 +262,11 @@ export class MessagePopper {
       return
     }
     const status = this.#read(pop, popQueue, view, request.countMax - result.count)
+    if (status === 'remote') {
+      result.awaitsRemote = true
+      result.restCount += view.available(popQueue.position)
+      return
+    }
     const { reader } = store
     if (status === 'loading') result.isLoading = true
     else if (status === 'NO_MATCHED_MESSAGE') result.isCutShort ||= reader.nextBeginOffset < reader.maxOffset
@@ -278,13 +283,14 @@ export class MessagePopper {
    * Reads from the group's position. Moves the position past messages that the filter rejects, as long
    * as the filter has time.
    */
-  #read(pop: Pop, popQueue: PopQueue, view: QueueView, countMax: number): ReadStatus {
+  #read(pop: Pop, popQueue: PopQueue, view: QueueView, countMax: number): ReadStatus | 'remote' {
     const { filterBudget: budget, store } = this.#parts
     const { reader } = store
     const copies = this.#copyFilter(pop.permit, view, pop)
     const filter = copies ?? pop.filter
     for (;;) {
       const queueOffset = popQueue.position ?? 0
+      if (view.loadRemote(queueOffset)) return 'remote'
       const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter, budget }
       const status = this.#readFor(popQueue.group, view, wanted)
       if (copies?.stop) return this.#endAtStop(pop, view, copies, status)

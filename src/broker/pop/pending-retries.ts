@@ -118,7 +118,7 @@ export class PendingRetries {
     for (const view of this.#viewsOf(name)) {
       let queueOffset = this.#positionOf(group, view)
       while (queueOffset < view.end) {
-        tally.isPartial ||= tally.lookedCount >= COUNTED_MAX
+        tally.isPartial ||= tally.lookedCount >= COUNTED_MAX || view.isRemote(queueOffset)
         if (tally.isPartial) return
         const status = readRetries(retryOwners, group, view, { ...READ_LIMITS, queueOffset, filter }, reader)
         if (status !== 'loading' && reader.nextBeginOffset <= queueOffset) break

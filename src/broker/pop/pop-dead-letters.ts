@@ -44,9 +44,10 @@ export class PopDeadLetters {
     const { group, queueOffset, topic } = message
     const view = views.at(message)
     // `recordOf` also finds a record whose queue entry is damaged
-    const bytes = view?.isLocal(queueOffset)
-      ? store.recordOf(view.queue, queueOffset)
-      : await view?.recordAt(queueOffset)
+    const bytes =
+      view?.isLocal(queueOffset) && !view.isRemote(queueOffset)
+        ? store.recordOf(view.queue, queueOffset)
+        : await view?.recordAt(queueOffset)
     // the handle may have become outdated during a load
     if (acks.visibleMs(message) === undefined) return
     const record = this.#recordOf(message, bytes)

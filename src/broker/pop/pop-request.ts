@@ -59,6 +59,8 @@ export class PopResult {
   restCount = 0
   /** Whether data must be loaded from the disk before the pop can be completed. */
   isLoading = false
+  /** Whether a queue was left out until its messages arrive from the bucket. */
+  awaitsRemote = false
   /** Whether the filter has had no time for all messages. */
   isCutShort = false
   readonly queues: PoppedQueue[] = []

@@ -21,6 +21,9 @@ import type { PopService } from './pop-service.ts'
 /** How long a pop that may not wait still searches for messages that match its filter. */
 const SEARCH_MS_MIN = 500
 
+/** How long such a pop waits for the bucket. */
+const REMOTE_MS_MIN = 1000
+
 /**
  * Receives the result of one pop and writes it in the protocol of its gateway. Exactly one of `popped`,
  * `missed` and `failed` is called, once. They must not throw.
@@ -52,6 +55,8 @@ interface Waiting extends WaitingPop {
   readonly wasMember: boolean
   /** Monotonic time until which it continues if its filter needs several turns. */
   searchUntilMs?: number
+  deadlineMs: number
+  hasAwaitedRemote?: boolean
 }
 
 interface Parts {
@@ -175,10 +180,17 @@ export class PopRequests implements BrokerFeature {
       return true
     }
     peer.ended()
+    if (result.awaitsRemote) this.#extend(waiting)
     if (result.isLoading) void this.#load(waiting)
     else if (result.isCutShort) this.#searchOn(waiting)
     else this.#missed(waiting, this.#held.hold(pop.request, this.#sourcesOf(waiting), waiting))
     return false
+  }
+
+  #extend(waiting: Waiting): void {
+    if (waiting.hasAwaitedRemote) return
+    waiting.hasAwaitedRemote = true
+    waiting.deadlineMs = Math.max(waiting.deadlineMs, this.#held.deadlineMs(REMOTE_MS_MIN))
   }
 
   /** Continues a pop whose connection had no room for the response. */

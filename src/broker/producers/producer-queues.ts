@@ -26,6 +26,9 @@ const ROUNDS_PER_THOROUGH = 60
 /** Weight of one part of a replay among the steps of a slice. */
 const PART_STEPS = 64
 
+/** No producer is expected to repeat an older batch. Kafka's `delivery.timeout.ms` is 2 minutes by default. */
+const REPEATED_MS_MAX = 900_000
+
 export interface ProducerQueuesParts {
   readonly clock: Clock
   readonly scope: Scope
@@ -197,17 +200,43 @@ export class ProducerQueues {
         if (slices.isDue(PART_STEPS)) await slices.pause()
       } catch (error) {
         if (this.#parts.scope.isClosed) break
-        this.#warnOfReplay(error, state.queue)
-        await this.#parts.scope.sleep(ROUND_MS)
+        await this.#afterFailure(state, error)
       }
     }
     this.#replays.delete(state)
   }
 
+  async #afterFailure(state: QueueProducers, error: unknown): Promise<void> {
+    if (this.#skipRemote(state, Number.POSITIVE_INFINITY)) {
+      this.#warn(
+        error,
+        'could not read the state of idempotent producers from the bucket; a repeated batch may be stored twice',
+        state.queue,
+      )
+      this.#parts.arrivals.arrived(state.queue)
+      return
+    }
+    this.#warnOfReplay(error, state.queue)
+    await this.#parts.scope.sleep(ROUND_MS)
+  }
+
+  /** Sends wait for the replay. So it treats the remote runs before a store time as deleted. @returns whether there was one */
+  #skipRemote(state: QueueProducers, beforeMs: number): boolean {
+    const { next, queue } = state
+    while (state.next < queue.logStart) {
+      const run = this.#parts.store.sealed.remoteRun(queue, state.next)
+      if (!run || run.lastStoredMs >= beforeMs) break
+      state.replayed({ runs: [], next: Math.min(run.end, queue.logStart), isLoading: false })
+      state.ledger.forgetSilent(Number.POSITIVE_INFINITY)
+    }
+    return state.next > next
+  }
+
   /** @returns whether the store's reader must load the next records */
   #replayPart(state: QueueProducers): boolean {
     this.#replay ??= new MarkReplay()
-    const { reader, segments } = this.#parts.store
+    const { reader, segments, tier, time } = this.#parts.store
+    if (tier && this.#skipRemote(state, time.timeBefore(REPEATED_MS_MAX))) return false
     const { next, queue } = state
     const part = this.#replay.read(reader, queue, next)
     state.replayed(part)

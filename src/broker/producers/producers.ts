@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
+import { unlessRemote } from '../../base/not-loaded.ts'
 import type { RecordKind } from '../../protocol/body/record-kind.ts'
 import {
   markerProperties,
@@ -123,7 +124,7 @@ export class Producers implements BrokerFeature {
     const copiedEnd = this.#store.copyRule?.copiedEnd?.()
     if (copiedEnd === undefined) return 'stored'
     // a master also confirms what its slaves have not copied in time
-    const entry = queue.entrySync(endOffset - 1)
+    const entry = unlessRemote(() => queue.entrySync(endOffset - 1))
     return entry && entry.physicalOffset + entry.bytes > copiedEnd ? 'replicaTimeout' : 'stored'
   }
 
@@ -234,7 +235,12 @@ export class Producers implements BrokerFeature {
     if (this.#queues.isRestoring) return 0
     let from = Number.POSITIVE_INFINITY
     for (const { queue, stableEnd } of this.#queues.all)
-      from = Math.min(from, queue.entrySync(stableEnd)?.physicalOffset ?? from)
+      from = Math.min(
+        from,
+        this.#store.sealed.remoteRun(queue, stableEnd)?.firstPosition ??
+          queue.entrySync(stableEnd)?.physicalOffset ??
+          from,
+      )
     return from
   }
 

@@ -86,6 +86,9 @@ export class DeadLetterCounts {
       letters.isSearched = false
       letters.importCount = this.#importCount
     }
+    // each remote letter would take several requests
+    if (views.some((view) => view.isRemote(Math.max(letters.ends.get(view.queue.queueId) ?? 0, view.start))))
+      return { all, open: undefined }
     if (!letters.search && (this.#uncheckedOf(letters) > 0 || letters.sweptStarts !== startsOf(views))) {
       letters.search = this.#search(group, letters)
       await this.#waitFor(letters.search)

@@ -1,6 +1,5 @@
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { remoteStoredMs } from '../offsets/stored-time.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 
 /**
@@ -31,7 +30,7 @@ export class StoredTimes<Owner extends object> {
   async read(owner: Owner, queue: ConsumeQueue, offset: number): Promise<number | undefined> {
     const { log, search } = this.#store
     const storedMs = await (this.#views.of(queue).isLocal(offset)
-      ? (remoteStoredMs(this.#store, queue, offset) ?? search.storedMsAt(queue, offset))
+      ? search.roughMsAt(queue, offset)
       : search.storedMs(log.minOffset))
     if (storedMs === undefined) return undefined
     this.#known.set(owner, (this.#known.get(owner) ?? new Map()).set(queue.queueId, { offset, storedMs }))

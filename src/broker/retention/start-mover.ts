@@ -11,6 +11,7 @@ import type { BrokerFeature, ReplicaKind, Takeover } from '../lifecycle/broker-f
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { CarriedRecords } from './carried-records.ts'
+import { beforeGap, RemoteStarts } from './remote-starts.ts'
 import { usedQueuesOf } from './retained-queues.ts'
 import { keptMsOf } from './retention-rule.ts'
 import { settleQueues } from './settle-queues.ts'
@@ -40,6 +41,7 @@ export class StartMover implements BrokerFeature {
   readonly #steps: StepRunner
   /** Store time of the first record of each queue, when it was last looked up. */
   readonly #firstMs = new WeakMap<ConsumeQueue, number>()
+  readonly #remote: RemoteStarts
   #timer: Timer | undefined
   #isActive = false
   #lastPass: Promise<void> = Promise.resolve()
@@ -47,6 +49,7 @@ export class StartMover implements BrokerFeature {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#remote = new RemoteStarts(parts.store, (error) => this.#failed(error))
     this.#steps = parts.scope.runner()
   }
 
@@ -134,12 +137,14 @@ export class StartMover implements BrokerFeature {
     if ((this.#firstMs.get(queue) ?? 0) >= limitMs) return start
     const { localStart } = queue
     const first = await retained.firstSince(queue, limitMs)
+    const remote = first ? undefined : this.#remote.of(queue, retentionMs, limitMs)
+    if (remote !== undefined) return Math.max(start, remote)
     const offset = first?.offset ?? (await this.#firstSince(queue, start, limitMs))
     const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0
     // offsets of replaced and aborted records have not expired. A group at one of them would be out of range
     const end =
       offset > localStart
-        ? await this.#beforeGap(queue, offset)
+        ? await beforeGap(store, queue, offset, store.sealed.remoteEnd(queue))
         : Math.min(offset, await retained.endBefore(queue, limitMs))
     // records that have moved from the queue to a part meanwhile were in neither search
     if (queue.localStart !== localStart) return start
@@ -161,15 +166,6 @@ export class StartMover implements BrokerFeature {
       distance = 1
     }
     return first
-  }
-
-  /** Moves an offset back over the gap that segments have before it. */
-  async #beforeGap(queue: ConsumeQueue, offset: number): Promise<number> {
-    const { reads } = this.#parts.store.segments
-    const isGap = async (from: number): Promise<boolean> =>
-      (await reads.block(queue, from, offset)).records.length === 0
-    if (offset > queue.sealedEnd || !(await isGap(offset - 1))) return offset
-    return firstIndexAsync(queue.localStart, offset, isGap)
   }
 
   #failed(error: unknown): void {

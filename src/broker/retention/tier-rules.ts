@@ -6,11 +6,7 @@ import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
 /** The system topics that only clients read. A start reads the others, and must need no bucket. */
-const CLIENT_TOPICS: readonly string[] = [
-  SystemTopic.BENCHMARK,
-  SystemTopic.TRACE,
-  SystemTopic.TRANS_CHECK_MAX_TIME,
-]
+const CLIENT_TOPICS: readonly string[] = [SystemTopic.BENCHMARK, SystemTopic.TRACE]
 /** A topic with this share of the store has objects of its own, which the deletion of others leaves alone. */
 const LARGE_PART = 1 / 4
 

@@ -26,7 +26,7 @@ function isOnlyId(store: MessageStore, id: string, topic: string | undefined): b
   const offset = logOffsetOf(id)
   if (offset === undefined) return false
   try {
-    const bytes = store.recordAt(offset)
+    const bytes = store.localRecordAt(offset)
     const original = bytes && decodeMessage(bytes)
     if (!original || original.topic !== topic || original.properties.has(PropertyName.UNIQ_KEY)) return false
     return offsetMessageIdText({ host: original.storeHost, offset }) === id

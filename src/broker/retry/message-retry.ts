@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
+import { whenLoaded } from '../../base/not-loaded.ts'
 import {
   consumerCauseOf,
   type DeadLetterCause,
@@ -172,7 +173,8 @@ export class MessageRetry {
     const retryTopic = this.retryTopic(group, given.isUnitMode)
     if (!isWritable(retryTopic.config.perm))
       throw new MqError('noPermission', `topic ${retryTopic.name} is not writable`)
-    const bytes = this.#store.recordAt(given.physicalOffset)
+    const read = whenLoaded(() => this.#store.recordAt(given.physicalOffset))
+    const bytes = read instanceof Promise ? await read : read
     const stored = bytes && decodeMessage(bytes)
     // consumers never receive internal messages such as half messages
     if (!stored || isForbiddenToSend(stored.topic) || this.#topics.isLocked(stored.topic)) return 'notFound'

@@ -53,6 +53,7 @@ async function count(
   // a copy, because a report and a scrape can count at the same time
   const counted = isValid ? { ...known } : { from, end: from, next: from, foreignCount: 0 }
   for (const end = Math.min(counted.end + READ_MAX, queue.maxOffset); counted.end < end; counted.end++) {
+    if (view.isRemote(counted.end)) break
     const bytes = await view.recordAt(counted.end)
     const record = bytes && scanned(bytes)
     if (!record || retryOwners.ownersOf(record).some((owner) => owner.group === group)) continue

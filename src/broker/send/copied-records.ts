@@ -36,7 +36,7 @@ export function forEachCopied(
       unmarked.add(record, properties)
       continue
     }
-    const bytes = store.recordAt(originOffset)
+    const bytes = store.localRecordAt(originOffset)
     if (!bytes || origin.read(bytes, 0, bytes.length, originOffset) !== 'message') continue
     if (origin.topic === topic) visit(origin, properties)
   }

@@ -112,7 +112,7 @@ export class TimerCopies {
 
   #wasCopiedByRocketmq({ dueMs, kind, physicalOffset }: TimerEntry): boolean {
     if (this.#unmarked.isEmpty || dueMs > this.#unmarkedEndMs) return false
-    const bytes = this.#parts.store.recordAt(physicalOffset)
+    const bytes = this.#parts.store.localRecordAt(physicalOffset)
     const record = this.#record
     if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return false
     if (!this.#unmarked.take(record, kind === TimerKind.ROLL)) return false

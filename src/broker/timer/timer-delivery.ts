@@ -121,7 +121,7 @@ export class TimerDelivery {
     const bytes =
       this.#store.recordInMemory(physicalOffset, entry.bytes) ??
       this.#loaded.get(physicalOffset) ??
-      this.#store.recordAt(physicalOffset)
+      this.#store.localRecordAt(physicalOffset)
     const record = this.#record
     const isThere = bytes && record.read(bytes, 0, bytes.length, physicalOffset) === 'message'
     // log files with waiting messages are kept, so another master has delivered it since the snapshot.

@@ -52,7 +52,7 @@ export class HalfMessages {
    * there.
    */
   recordAt(physicalOffset: number): RecordScan | undefined {
-    const bytes = this.#store.recordAt(physicalOffset)
+    const bytes = this.#store.localRecordAt(physicalOffset)
     if (!bytes) return undefined
     this.#record.readChecked(bytes, 0)
     return this.#record

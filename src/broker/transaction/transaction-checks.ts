@@ -116,7 +116,7 @@ export class TransactionChecks {
    */
   send(half: HalfMessage): void {
     const client = this.#nextClient(half)
-    const bytes = client && this.#store.recordAt(half.physicalOffset)
+    const bytes = client && this.#store.localRecordAt(half.physicalOffset)
     if (!bytes) {
       this.#table.notChecked(half.origin)
       return

@@ -15,6 +15,7 @@ import {
   type RetentionScope,
   type SourceRange,
 } from './queue-source.ts'
+import type { RemoteLoads } from './remote-loads.ts'
 
 // re-exported so that gateways do not import the store
 export type { ConsumeQueue }
@@ -52,6 +53,7 @@ export interface ViewParts {
   /** The sources that each scope reads, oldest records first. The local log follows the last source. */
   readonly sources: Readonly<Record<RetentionScope, readonly QueueSource[]>>
   readonly blocks: LoadedBlocks
+  readonly remoteLoads: RemoteLoads
 }
 
 /**
@@ -110,6 +112,21 @@ export class QueueView {
   /** Whether an offset is in the segments, in the log or after it. Only such a record has an entry and index keys. */
   isLocal(offset: number): boolean {
     return offset >= this.queue.localStart
+  }
+
+  /** Whether only the bucket has the next record from an offset on. It still counts as `isLocal`. */
+  isRemote(offset: number): boolean {
+    return this.#parts.store.sealed.remoteRun(this.queue, offset) !== undefined && this.isLocal(offset)
+  }
+
+  /** Begins a load if a read from this offset needs the bucket. @returns whether the reader must wait for an arrival */
+  loadRemote(offset: number): boolean {
+    return this.isRemote(offset) && offset >= this.start && this.#parts.remoteLoads.begin(this.queue, offset)
+  }
+
+  /** Whether that arrival is still to come. */
+  awaitsRemote(offset: number): boolean {
+    return this.#parts.remoteLoads.has(this.queue, offset)
   }
 
   /** Whether `committed` leaves out this record, which a read with another isolation has returned. */

@@ -23,13 +23,13 @@ export class QueueViews {
   readonly #parts: ViewParts
   readonly #sources: Record<RetentionScope, QueueSource[]> = { log: [], topic: [] }
 
-  constructor({ hasOneScope, isLocked, scopeOf, sources, store, topicStarts, transactions }: Parts) {
+  constructor({ isLocked, scopeOf, sources, store, ...shared }: Parts) {
     this.ranges = new RangeReader(store)
     this.#isLocked = isLocked
     this.scopeOf = scopeOf
     for (const source of sources) this.addSource(source)
     const blocks = new LoadedBlocks(store.clock)
-    this.#parts = { store, transactions, topicStarts, hasOneScope, sources: this.#sources, blocks }
+    this.#parts = { ...shared, store, sources: this.#sources, blocks }
   }
 
   /** Adds a source between the others and the local log. Call it before the broker serves clients. */

@@ -360,7 +360,7 @@ export class GroupView {
   #ageAt(offset: number): number {
     const store = this.#parts.member()?.broker.store
     const at = Math.max(offset, store?.log.minOffset ?? 0)
-    const bytes = store?.recordAt(at)
+    const bytes = store?.localRecordAt(at)
     const record = new RecordScan()
     if (!store || !bytes || record.read(bytes, 0, bytes.length, at) !== 'message') return 0
     return Math.max(store.time.ageMs(record.storeTimestampMs), 0)

@@ -15,7 +15,8 @@ const ENFORCED: Effect = { kind: 'enforced' }
 const SHARED_LOG = none('all topics share the log files')
 const ONE_FORMAT = none('all batches have format 2')
 const NO_REASSIGNMENTS = none('partitions are not reassigned')
-const NO_TIERS = none('there is no tiered storage')
+const ALL_TIERED = none('the broker setting tieredStoreUrl turns tiered storage on for all topics')
+const LOCAL_TIME = none('fileReservedTime and the free space decide what stays on the disk')
 
 /** A new setting does not compile without its entry. */
 export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
@@ -35,8 +36,8 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'follower.replication.throttled.replicas': NO_REASSIGNMENTS,
     'index.interval.bytes': SHARED_LOG,
     'leader.replication.throttled.replicas': NO_REASSIGNMENTS,
-    'local.retention.bytes': NO_TIERS,
-    'local.retention.ms': NO_TIERS,
+    'local.retention.bytes': LOCAL_TIME,
+    'local.retention.ms': LOCAL_TIME,
     'max.compaction.lag.ms': ENFORCED,
     'max.message.bytes': ENFORCED,
     'message.downconversion.enable': ONE_FORMAT,
@@ -49,9 +50,9 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'min.compaction.lag.ms': ENFORCED,
     'min.insync.replicas': ENFORCED,
     preallocate: SHARED_LOG,
-    'remote.log.copy.disable': NO_TIERS,
-    'remote.log.delete.on.disable': NO_TIERS,
-    'remote.storage.enable': ENFORCED,
+    'remote.log.copy.disable': ALL_TIERED,
+    'remote.log.delete.on.disable': ALL_TIERED,
+    'remote.storage.enable': ALL_TIERED,
     'retention.bytes': ENFORCED,
     'retention.ms': ENFORCED,
     'segment.bytes': ENFORCED,

@@ -96,7 +96,10 @@ const RULES = {
   preallocate: flag('false', 'true'),
   'remote.log.copy.disable': flag('false', 'true'),
   'remote.log.delete.on.disable': flag('false', 'true'),
-  'remote.storage.enable': flag('false'),
+  'remote.storage.enable': {
+    ...flag('false'),
+    expected: 'false (the broker setting tieredStoreUrl turns tiered storage on for all topics)',
+  },
   'retention.bytes': long('-1', -1),
   'retention.ms': long(({ fileReservedHours }) => Math.round(fileReservedHours * 3_600_000), -1),
   'segment.bytes': int('1073741824', 14),

@@ -451,7 +451,7 @@ export class ConsumeQueue implements ArrivalSource {
    * Finds the first offset whose record fulfils a condition that changes from false to true once
    * along the queue; `maxOffset` when none does. Reads log2(n) entries synchronously.
    */
-  firstWhere(fulfils: (entry: QueueEntry) => boolean): number {
+  firstWhere(fulfils: (entry: Pick<QueueEntry, 'physicalOffset'>) => boolean): number {
     return this.#log.sealed.firstWhere(this, fulfils)
   }
 

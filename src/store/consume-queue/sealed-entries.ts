@@ -6,5 +6,5 @@ export interface SealedEntries<Queue> {
   endOf(queue: Queue): number
   entrySync(queue: Queue, queueOffset: number): QueueEntry | undefined
   roughEntry(queue: Queue, queueOffset: number): EntryFields | undefined
-  firstWhere(queue: Queue, fulfils: (entry: QueueEntry) => boolean): number
+  firstWhere(queue: Queue, fulfils: (entry: Pick<QueueEntry, 'physicalOffset'>) => boolean): number
 }

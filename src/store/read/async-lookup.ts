@@ -1,4 +1,5 @@
 import { firstIndexAsync } from '../../base/first-index.ts'
+import { whenLoaded } from '../../base/not-loaded.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
@@ -47,10 +48,15 @@ export class AsyncLookup {
     return queueOffset < queue.sealedEnd ? this.#parts.sealed.entry(queue, queueOffset) : entry
   }
 
-  /** Log offset of the next record of a queue; undefined if there is none, or it waits for its repair. */
+  /**
+   * Log offset of the next record of a queue; a lower bound if it is remote.
+   * @returns undefined if there is none, or it waits for its repair
+   */
   async positionFrom(queue: ConsumeQueue, queueOffset: number): Promise<number | undefined> {
     const { sealedEnd } = queue
     if (queueOffset >= sealedEnd) return (await this.#logEntry(queue, queueOffset))?.physicalOffset
+    const remote = this.#parts.sealed.remoteRun(queue, queueOffset)
+    if (remote) return remote.firstPosition
     const block = await this.#parts.sealed.reads.block(queue, queueOffset).catch(unlessWaiting)
     if (!block) return undefined
     const [first] = recordsIn(block.records)
@@ -89,6 +95,11 @@ export class AsyncLookup {
     return entry && this.storedMs(entry.physicalOffset, entry.bytes)
   }
 
+  /** Like `storedMsAt`, for reports. It estimates the time of a remote record. */
+  async roughMsAt(queue: ConsumeQueue, queueOffset: number): Promise<number | undefined> {
+    return this.#parts.sealed.remoteMs(queue, queueOffset) ?? this.storedMsAt(queue, queueOffset)
+  }
+
   /** Like `MessageStore.recordAt`, but the result stays valid. */
   recordAt(physicalOffset: number): Promise<Buffer | undefined> {
     return this.#parts.messages().loadAt(physicalOffset, (at) => this.storedAt(at))
@@ -112,7 +123,7 @@ export class AsyncLookup {
       if (physicalOffset >= log.minOffset) throw error
     }
     // as with the log, the caller waits when it needs the record
-    return this.#sortedAt(physicalOffset)?.catch(unlessWaiting)
+    return this.#parts.sealed.reads.recordAt(physicalOffset, true).catch(unlessWaiting)
   }
 
   /** See `RecordLookup.hasLeftLog`. */
@@ -139,8 +150,10 @@ export class AsyncLookup {
     if (head && !lookup.isHeadAt(physicalOffset, head)) return undefined
     const record = head && (await this.#readLog(physicalOffset, int32At(head, 0)))
     if (record) return lookup.isRecordAt(physicalOffset, record) ? record : undefined
-    const inMemory = lookup.recordAt(physicalOffset)
-    return inMemory && Buffer.from(inMemory)
+    return whenLoaded(() => {
+      const inMemory = lookup.recordAt(physicalOffset)
+      return inMemory && Buffer.from(inMemory)
+    })
   }
 
   /**

@@ -5,12 +5,12 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { type EntryFields, entryFor, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { SealedEntries } from '../consume-queue/sealed-entries.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
-import { runIndexFrom } from '../segments/run.ts'
+import { type Run, runIndexFrom } from '../segments/run.ts'
 import type { SegmentReads } from '../segments/segment-reads.ts'
 import type { SealedBlock } from '../segments/segment-search.ts'
 import type { Segments } from '../segments/segments.ts'
 
-/** Shows the runs of a queue as its older part. Reads throw `AwaitsRepair` and the disk's errors. */
+/** Shows the runs of a queue as its older part. Reads throw as those of `SegmentReads`. */
 export class SealedRecords implements SealedEntries<ConsumeQueue> {
   readonly reads: SegmentReads
   readonly #segments: Segments
@@ -34,6 +34,28 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return Math.min(end, queue.maxOffset)
   }
 
+  /** The run with the next record from an offset on, if only the bucket has it. */
+  remoteRun(queue: ConsumeQueue, queueOffset: number): Run | undefined {
+    if (queueOffset >= queue.sealedEnd) return undefined
+    const runs = this.#segments.runsOf(queue)
+    let index = runIndexFrom(runs, queueOffset)
+    while (runs[index]?.bytes === 0) index++
+    return runs[index]?.segment.isRemote ? runs[index] : undefined
+  }
+
+  /** No record from this offset on needs the bucket. */
+  remoteEnd(queue: ConsumeQueue): number {
+    return this.#segments.runsOf(queue).findLast(({ segment }) => segment.isRemote)?.end ?? 0
+  }
+
+  /** Estimates the store time of a remote record from its run. Undefined for any other offset. */
+  remoteMs(queue: ConsumeQueue, queueOffset: number): number | undefined {
+    const run = this.remoteRun(queue, queueOffset)
+    if (!run || queueOffset < queue.localStart) return undefined
+    const part = Math.max(queueOffset - run.from, 0) / Math.max(run.end - 1 - run.from, 1)
+    return Math.round(run.firstStoredMs + part * (run.lastStoredMs - run.firstStoredMs))
+  }
+
   entrySync(queue: ConsumeQueue, queueOffset: number): QueueEntry | undefined {
     return this.#firstEntry(this.reads.blockSync(queue, queueOffset, queueOffset + 1))
   }
@@ -55,16 +77,20 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     const runs = this.#segments.runsOf(queue)
     const run = runs[runIndexFrom(runs, queueOffset)]
     if (!run) return undefined
-    const bytes = Math.ceil(run.bytes / Math.max(run.endBlock - run.firstBlock, 1))
-    return { physicalOffset: run.firstPosition, bytes, tagsCode: 0 }
+    return { physicalOffset: run.firstPosition, bytes: Math.ceil(blockBytesOf(run)), tagsCode: 0 }
   }
 
-  firstWhere(queue: ConsumeQueue, fulfils: (entry: QueueEntry) => boolean): number {
+  firstWhere(queue: ConsumeQueue, fulfils: (entry: Pick<QueueEntry, 'physicalOffset'>) => boolean): number {
     const isReached = (entry: QueueEntry | undefined): boolean => entry === undefined || fulfils(entry)
     const end = Math.max(this.endOf(queue), queue.logStart)
     const inLog = firstIndex(end, queue.maxOffset, (offset) => isReached(queue.logEntry(offset)))
     if (inLog > end) return inLog
-    const first = firstIndex(this.startOf(queue), end, (offset) => isReached(this.entryFrom(queue, offset)))
+    const runs = this.#segments.runsOf(queue).filter(({ bytes }) => bytes > 0)
+    const low = runs.find((run) => fulfils({ physicalOffset: run.lastPosition }))?.from ?? end
+    const high = runs.find((run) => fulfils({ physicalOffset: run.firstPosition }))?.from ?? end
+    const first = firstIndex(Math.max(low, this.startOf(queue)), Math.min(high, end), (offset) =>
+      isReached(this.entryFrom(queue, offset)),
+    )
     return first < end ? Math.max(this.entryFrom(queue, first)?.queueOffset ?? end, first) : end
   }
 
@@ -95,4 +121,13 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     this.#record.readChecked(records, 0)
     return entryFor(this.#record, this.tagsCodeOf(this.#record))
   }
+}
+
+/** The mean size of a run's blocks. The rows of a volume are whole runs, so its members give the estimate. */
+function blockBytesOf({ bytes, end, endBlock, firstBlock, from, segment }: Run): number {
+  const rowBytes = bytes / Math.max(endBlock - firstBlock, 1)
+  const blockCount = segment.members?.reduce((sum, { layout }) => sum + layout.blockCount, 0)
+  return blockCount
+    ? Math.min(rowBytes, Math.max(segment.recordBytes / blockCount, bytes / (end - from)))
+    : rowBytes
 }

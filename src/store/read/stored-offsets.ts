@@ -5,7 +5,7 @@ import type { Range } from '../files/range-set.ts'
 import type { Segments } from '../segments/segments.ts'
 
 /**
- * Yields the offsets of a range, except those in the gaps between the records of segments.
+ * Yields the offsets of a range, except those in the gaps between the records of local segments.
  * @throws the disk's error
  */
 export function* storedOffsets(
@@ -20,7 +20,7 @@ export function* storedOffsets(
   for (const run of segments.runsOf({ topic, queueId })) {
     yield* upTo(run.from)
     const end = Math.min(run.end, range.end)
-    if (next >= end) continue
+    if (next >= end || run.segment.isRemote) continue
     try {
       for (const record of spansIn(segments.reads.recordsSync({ topic, queueId, from: next, end }))) {
         next = Math.max(next, record.from)

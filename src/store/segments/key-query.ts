@@ -1,3 +1,4 @@
+import { isBusy } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
@@ -34,22 +35,24 @@ interface Candidate extends Period {
 
 /**
  * Like `IndexService.query`, for the records in segments.
- * @param onIncomplete called with the store time up to which the bucket may have further hits
+ * @param onIncomplete called with the store time up to which the bucket may have further hits, and its error if it has failed
  */
 export async function querySegments(
   segments: Segments,
   query: IndexQuery,
-  onIncomplete?: (untilMs: number) => void,
+  onIncomplete?: (untilMs: number, error?: unknown) => void,
 ): Promise<SegmentHit[]> {
   const search = new KeyQuery(segments, query)
   if (!(await search.run())) return querySegments(segments, query, onIncomplete)
-  if (search.unreadMs !== undefined) onIncomplete?.(search.unreadMs)
+  if (search.error && !onIncomplete) throw search.error
+  if (search.unreadMs !== undefined) onIncomplete?.(search.unreadMs, search.error)
   return search.hits
 }
 
 class KeyQuery {
   readonly hits: SegmentHit[] = []
   unreadMs: number | undefined
+  error: unknown
   readonly #segments: Segments
   readonly #query: IndexQuery
   readonly #hash: number
@@ -68,12 +71,24 @@ class KeyQuery {
     for (let at = 0; at < leaves.length; ) {
       const step = leaves.slice(at, at + (leaves[at]?.leaf.isRemote ? SEARCHES : 1))
       const wanted = step.filter((each) => this.#admits(each, each.leaf))
-      const found = await Promise.all(wanted.map((each) => this.#candidatesIn(each)))
+      const found = await Promise.all(
+        wanted.map((each) => this.#candidatesIn(each).catch((error) => this.#failed(each, error))),
+      )
       if (wanted.some(({ segment }) => segment.named.length === 0)) return false
-      for (const [index, { leaf }] of wanted.entries()) await this.#read(found[index] ?? [], leaf)
+      for (const [index, each] of wanted.entries())
+        await this.#read(found[index] ?? [], each.leaf).catch((error) => this.#failed(each, error))
       at += step.length
     }
     return true
+  }
+
+  /** The local segments are still searched. */
+  #failed(part: Leaf, error: unknown): undefined {
+    if (!part.leaf.isRemote || !isBusy(error)) throw error
+    this.error = error
+    this.#budget = 0
+    this.#admits(part, part.leaf)
+    return undefined
   }
 
   #leaves(): Leaf[] {

@@ -1,4 +1,6 @@
-import { NotLoaded } from './not-loaded.ts'
+import { MqError } from '../../base/errors.ts'
+import type { Clock } from '../../base/host.ts'
+import { NotLoaded } from '../../base/not-loaded.ts'
 import { ATTEMPTS, DAMAGED, keyOf, type Piece, PieceCache } from './piece-cache.ts'
 import { type ObjectReader, RemotePieces } from './remote-pieces.ts'
 import type { Segment } from './run.ts'
@@ -13,8 +15,12 @@ export type Search<Result> = Generator<Piece, Result, Buffer | undefined>
 const PAGES_BYTES_MAX = 4 * 1024 * 1024
 const BLOCKS_BYTES_MAX = 16 * 1024 * 1024
 
+/** Clients get an error before their own timeout. The request continues, and fills the cache. */
+const REMOTE_MS_MAX = 8000
+
 /** The bucket of a running store. */
 interface Bucket {
+  readonly clock: Clock
   readonly reader: () => ObjectReader | undefined
   /** Called for a damaged file. It makes the segment remote if it can. */
   readonly onDamaged: (segment: Segment) => void
@@ -60,7 +66,7 @@ export class SegmentPieces {
     for (let step = search.next(); ; ) {
       if (step.done) return step.value
       const content = this.#cached(step.value) ?? this.#loadSync(step.value)
-      if (!content) throw new NotLoaded(this.run(begin))
+      if (!content) throw new NotLoaded(() => this.run(begin))
       step = search.next(unlessDamaged(content))
     }
   }
@@ -98,8 +104,20 @@ export class SegmentPieces {
   }
 
   #get(piece: Piece, keepsBlocks: boolean): Promise<Buffer> {
-    if (piece.segment.isRemote) return this.remote.load(piece)
+    if (piece.segment.isRemote) return keepsBlocks ? this.#loadInTime(piece) : this.remote.load(piece)
     return keepsBlocks || piece.kind === 'page' ? this.#load(piece) : this.#read(piece)
+  }
+
+  #loadInTime(piece: Piece): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      const timer = this.#bucket?.clock.after(REMOTE_MS_MAX, () =>
+        reject(new MqError('busy', `the bucket has not responded for ${REMOTE_MS_MAX / 1000} s; try again`)),
+      )
+      this.remote
+        .load(piece)
+        .finally(() => timer?.cancel())
+        .then(resolve, reject)
+    })
   }
 
   async #load(piece: Piece): Promise<Buffer> {

@@ -130,8 +130,8 @@ export class SegmentReads {
     if (count !== 1) await this.block(queue, from)
   }
 
-  recordAt(position: number): Promise<Buffer | undefined> {
-    return this.#pieces.run(() => this.#search.recordAt(position))
+  recordAt(position: number, skipsRemote = false): Promise<Buffer | undefined> {
+    return this.#pieces.run(() => this.#search.recordAt(position, skipsRemote))
   }
 
   recordAtSync(position: number): Buffer | undefined {

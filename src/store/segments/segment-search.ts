@@ -83,10 +83,10 @@ export class SegmentSearch {
   }
 
   /** The record that has the message of a log position. */
-  *recordAt(position: number): Search<Buffer | undefined> {
+  *recordAt(position: number, skipsRemote = false): Search<Buffer | undefined> {
     const has = ({ layout }: Segment): boolean =>
       position >= layout.firstPosition && position <= layout.lastPosition
-    const near = this.#table.segments.filter(has)
+    const near = this.#table.segments.filter((each) => has(each) && !(skipsRemote && each.isRemote))
     // timers and transactions find their records without the bucket
     for (const segment of near.sort((one, other) => Number(one.isRemote) - Number(other.isRemote))) {
       for (const leaf of leavesOf(segment).filter(has)) {

@@ -72,6 +72,7 @@ export class Segments {
     this.#copies = new ManifestFile(host.disk, place.rootDir)
     this.#table = new RunTable(({ lastPosition, topic }) => lastPosition < (deletedEnd?.(topic) ?? -1))
     this.#pieces = new SegmentPieces(this.#folder, {
+      clock: host.clock,
       reader: () => parts.tier?.(),
       onDamaged: (segment) => this.remote.dropDamaged(segment),
     })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { whenLoaded } from '../../base/not-loaded.ts'
 import { querySegments } from '../../store/segments/key-query.ts'
-import { whenLoaded } from '../../store/segments/not-loaded.ts'
 import { checkSegment } from '../format/segment-check.ts'
 import { TestTier } from '../test-kit/test-tier.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
-import { MemoryObjects } from '../../base/host/simulated/memory-bucket.ts'
+import { MemoryObjects, type RequestFate } from '../../base/host/simulated/memory-bucket.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -17,7 +17,8 @@ import { readDocument, readPublished } from '../format/manifest-log.ts'
 import { MemberKeys } from '../format/member-keys.ts'
 import { manifestKeyOf, type Published, type SnapshotBase } from '../format/tier-manifest.ts'
 
-interface Options {
+interface Options
+  extends Pick<NonNullable<Parameters<typeof BrokerFixture.open>[0]>, 'features' | 'settings'> {
   readonly capacityBytes?: number
   readonly store?: Partial<StoreSettings>
   readonly retention?: Partial<RetentionSettings>
@@ -66,7 +67,8 @@ export class TestTier {
     })
     this.test = BrokerFixture.open({
       host: { ...testHost(this.disk, clock, { ...silentLog, warn: note, error: note }), random },
-      features: [tier],
+      features: [...(options.features ?? []), tier],
+      settings: { ...options.settings },
       store: {
         commitLogFileBytes: 16_384,
         consumeQueueFileBytes: 4000,
@@ -134,6 +136,17 @@ export class TestTier {
 
   setOutage(isDown: boolean): void {
     this.bucket.fateOf = () => (isDown ? { fault: 'failed', delayMs: 10 } : undefined)
+  }
+
+  /** Gives a fate to each read of history, and counts them. */
+  setReads(fate: RequestFate): { readonly count: number } {
+    const reads = { count: 0 }
+    this.bucket.fateOf = (kind, key) => {
+      if (kind !== 'get' || !/-(segment|volume)-/.test(key)) return undefined
+      reads.count++
+      return fate
+    }
+    return reads
   }
 
   async published(): Promise<Published> {

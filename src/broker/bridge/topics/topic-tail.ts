@@ -78,10 +78,10 @@ export class TopicTail implements QueueFollower {
         const [next, view] = [this.#next, this.#view]
         if (typeof next !== 'number') this.#next = await next()
         else if (!view.isReady) await Promise.all([view.whenReady(), scope.sleep(RETRY_MS.busy)])
-        else if (next < view.end) await this.#read(next)
+        else if (next < view.end && !view.loadRemote(next)) await this.#read(next)
         else break
       } catch (error) {
-        const isBusy = error instanceof MqError && error.kind === 'busy'
+        const isBusy = error instanceof MqError && error.kind === 'busy' && typeof this.#next === 'number'
         if (!isBusy && this.#isWanted)
           log.warn(
             { topic: this.#topic.name, error: messageOf(error) },

@@ -9,6 +9,9 @@ import type { LiteParts } from '../index/lite-parts.ts'
 
 const WAIT_MS_MAX = 60_000
 
+/** An attempt that waits for the bucket delays the next one of its connection by this time. */
+const TURN_MS_MAX = 20
+
 /** About the memory of a waiting request, and of each character of its filter. */
 const BYTES = { poll: 2048, character: 16 } as const
 
@@ -106,8 +109,13 @@ export class Polls {
     const before = this.#attempts.get(connection) ?? Promise.resolve()
     this.#attempts.set(
       connection,
-      before.then(() => this.#run(waiting)),
+      before.then(() => this.#turnOf(this.#run(waiting))),
     )
+  }
+
+  #turnOf(attempt: Promise<void>): Promise<void> {
+    const { scope, store } = this.#parts
+    return store.tier ? scope.sleep(TURN_MS_MAX, attempt) : attempt
   }
 
   async #run(waiting: Waiting): Promise<void> {

@@ -217,8 +217,9 @@ export class PopRecovery {
    */
   #settleCopiedTo(topic: string, group: string, oldest: number): number {
     const queue = this.#store.queues.existing(topic, 0)
+    const remoteEnd = queue ? this.#store.sealed.remoteEnd(queue) : 0
     let count = 0
-    for (let offset = (queue?.maxOffset ?? 0) - 1; queue && offset >= 0; offset--) {
+    for (let offset = (queue?.maxOffset ?? 0) - 1; queue && offset >= remoteEnd; offset--) {
       const entry = this.#store.entryAudit.entry(queue, offset)
       if (!entry || entry.physicalOffset < oldest) break
       const point = this.#originOf(entry.physicalOffset, group)
@@ -240,7 +241,9 @@ export class PopRecovery {
    */
   #placeOf({ queueId, reviveOffset, startOffset, topic }: PopCheckPoint): number {
     const queue = reviveOffset < 0 ? this.#store.queues.existing(topic, queueId) : this.#reviveLog.existing
-    return queue?.entrySync(reviveOffset < 0 ? startOffset : reviveOffset)?.physicalOffset ?? 0
+    const offset = reviveOffset < 0 ? startOffset : reviveOffset
+    const remote = queue && this.#store.sealed.remoteRun(queue, offset)
+    return remote?.firstPosition ?? queue?.entrySync(offset)?.physicalOffset ?? 0
   }
 
   /**
@@ -260,7 +263,7 @@ export class PopRecovery {
   }
 
   #read(scan: RecordScan, physicalOffset: number): boolean {
-    const bytes = this.#store.recordAt(physicalOffset)
+    const bytes = this.#store.localRecordAt(physicalOffset)
     return bytes !== undefined && scan.read(bytes, 0, bytes.length, physicalOffset) === 'message'
   }
 }

@@ -64,6 +64,8 @@ export class Redelivery {
   readonly #reader: MessageReader
   readonly #found = new FoundRecords()
   readonly #points = new Set<PopCheckPoint>()
+  /** These wait for the bucket, and the others pass them. The first one is being loaded. */
+  readonly #remote = new Set<PopCheckPoint>()
   readonly #work: PacedWork
   #isPaused = false
   #copyingCount = 0
@@ -106,7 +108,7 @@ export class Redelivery {
       if (this.#copyingCount >= COPYING_MAX || this.#work.isSpent) return false
       this.#work.count()
       try {
-        if (!this.#deliverOne(point, offset)) return false
+        if (!this.#deliverOne(point, offset)) return this.#remote.has(point)
       } catch (error) {
         this.#postpone(point, error)
         return true
@@ -131,7 +133,7 @@ export class Redelivery {
     const request = { queueOffset: offset, countMax: 1, bytesMax: 1, filter: undefined }
     const status = view.read(request, this.#reader, Math.min(offset + 1, queue.maxOffset))
     if (status === 'loading') {
-      this.#load(point, this.#reader.load())
+      this.#loadRecord(point, view.isRemote(offset))
       return false
     }
     const record = status === 'FOUND' ? this.#read(queue, offset) : undefined
@@ -266,6 +268,27 @@ export class Redelivery {
       'redelivering popped messages failed; retrying',
     )
     this.#dueAfter(point, RETRY_INTERVAL_MS)
+  }
+
+  #loadRecord(point: PopCheckPoint, isRemote: boolean): void {
+    if (!isRemote) this.#load(point, this.#reader.load())
+    else if (this.#remote.size > 0) this.#remote.add(point)
+    else void this.#loadRemote(point)
+  }
+
+  async #loadRemote(point: PopCheckPoint): Promise<void> {
+    const { scope } = this.#parts
+    this.#remote.add(point)
+    try {
+      await this.#reader.load()
+    } catch (error) {
+      await scope.sleep(RETRY_INTERVAL_MS)
+      this.#remote.delete(point)
+      if (!scope.isClosed) this.#postpone(point, error)
+    }
+    const points = [...this.#remote]
+    this.#remote.clear()
+    this.deliver(points)
   }
 
   #load(point: PopCheckPoint, loading: Promise<void>): void {

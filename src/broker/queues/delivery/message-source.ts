@@ -1,5 +1,6 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import { MessageLookup } from '../journal/message-lookup.ts'
@@ -17,21 +18,36 @@ interface Parts {
   readonly store: MessageStore
   readonly log: Logger
   readonly agenda: Agenda
+  readonly scope: Scope
   nowMs(): number
+}
+
+/** The queues that wait for the disk, or those that wait for the bucket. */
+class Lane {
+  readonly loading = new Set<Queue>()
+  /** These wait until fewer are loading. */
+  readonly parked = new Set<Queue>()
+
+  wakeParked(agenda: Agenda): void {
+    if (this.parked.size === 0 || this.loading.size === LOADS_MAX) return
+    const [queue] = this.parked
+    if (queue && this.parked.delete(queue)) agenda.wake(queue)
+  }
 }
 
 /** Reads messages for queues. If one is not in memory, it wakes the queue later. */
 export class MessageSource {
   readonly #parts: Parts
   readonly #window: MessageLookup
-  readonly #loading = new Set<Queue>()
-  /** These wait until fewer are loading. */
-  readonly #parked = new Set<Queue>()
+  readonly #messages: ConsumeQueue
+  readonly #local = new Lane()
+  readonly #remote = new Lane()
   /** The first id and the time of this term. */
   readonly #began: { readonly id: number; readonly atMs: number }
 
   constructor(parts: Parts, messages: ConsumeQueue) {
     this.#parts = parts
+    this.#messages = messages
     this.#window = new MessageLookup(parts.store, messages)
     this.#began = { id: messages.nextOffset, atMs: parts.nowMs() }
   }
@@ -55,8 +71,9 @@ export class MessageSource {
     try {
       const result = window.read(id, cursor && !window.covers(id) ? cursor.spanOf(wanted) : 1, queue.id)
       if (result !== 'cold') return result === 'lost' ? result : this.#inTime(result)
-      if (this.#loading.size === LOADS_MAX) this.#parked.add(queue)
-      else if (!this.#loading.has(queue)) void this.#load(queue)
+      const lane = this.#parts.store.sealed.remoteRun(this.#messages, id) ? this.#remote : this.#local
+      if (lane.loading.size === LOADS_MAX) lane.parked.add(queue)
+      else if (!lane.loading.has(queue)) void this.#load(queue, lane)
     } catch (error) {
       this.#failed(queue, error)
     }
@@ -65,9 +82,8 @@ export class MessageSource {
 
   /** Called after each visit of a queue. */
   wakeParked(): void {
-    if (this.#parked.size === 0 || this.#loading.size === LOADS_MAX) return
-    const [queue] = this.#parked
-    if (queue && this.#parked.delete(queue)) this.#parts.agenda.wake(queue)
+    this.#local.wakeParked(this.#parts.agenda)
+    this.#remote.wakeParked(this.#parts.agenda)
   }
 
   /** The clock of an earlier term may have been ahead, and a head that does not expire holds up its whole list. */
@@ -76,15 +92,17 @@ export class MessageSource {
     return message
   }
 
-  async #load(queue: Queue): Promise<void> {
-    this.#loading.add(queue)
+  async #load(queue: Queue, lane: Lane): Promise<void> {
+    lane.loading.add(queue)
     try {
       await this.#window.load()
       this.#parts.agenda.wake(queue)
     } catch (error) {
+      // each publish wakes the queue, and would cause another request
+      if (lane === this.#remote) await this.#parts.scope.sleep(RETRY_MS)
       this.#failed(queue, error)
     }
-    this.#loading.delete(queue)
+    lane.loading.delete(queue)
     this.wakeParked()
     this.#parts.agenda.run()
   }

@@ -1,4 +1,5 @@
 import type { Random } from '../../../base/host.ts'
+import { NotLoaded } from '../../../base/not-loaded.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import { copyFilterOf } from '../../../broker/retry/copy-filter.ts'
 import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
@@ -63,7 +64,7 @@ export class Gathering {
   /** Whether a partition has offsets to read. A quota may hold them back. */
   hasMore({ errorCode, isFull, next, queue, view }: FetchedPartition): boolean {
     if (isFull || errorCode !== ErrorCode.NONE || next >= queue.maxOffset) return false
-    return next < view.end
+    return next < view.end && !view.awaitsRemote(next)
   }
 
   /** Returns the time until the quotas allow to read a topic; 0 if they do now. */
@@ -134,10 +135,10 @@ export class Gathering {
   /** Reads once, or loads what the next read needs. */
   async #readPart(partition: FetchedPartition, shareBytes: number): Promise<void> {
     const { broker } = this.#parts
-    const { of, queue } = partition
     if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
     try {
       for (partition.check(); this.#mayRead(partition); partition.check()) {
+        if (partition.view.loadRemote(partition.next)) break
         const loading = this.#readNow(partition, shareBytes)
         if (!loading) break
         const beganMs = broker.host.clock.monoMs()
@@ -146,11 +147,18 @@ export class Gathering {
         broker.counters.loadMsMax = Math.max(broker.counters.loadMsMax, loadMs)
       }
     } catch (error) {
-      const errorCode = unreadableCode(this.#parts, of.topic, queue.queueId, error)
-      if (partition.bytes > 0) partition.isFull = true
-      else partition.errorCode = errorCode
+      await this.#failed(partition, error)
     }
     if (partition.isFull || partition.errorCode !== ErrorCode.NONE) this.isComplete = true
+  }
+
+  async #failed(partition: FetchedPartition, error: unknown): Promise<void> {
+    const { bytes, of, queue } = partition
+    // the epoch of a gap can need the record after it
+    const failure = error instanceof NotLoaded ? bytes === 0 && (await error.loaded) : { error }
+    const errorCode = failure && unreadableCode(this.#parts, of.topic, queue.queueId, failure.error)
+    if (errorCode && bytes === 0) partition.errorCode = errorCode
+    else partition.isFull = true
   }
 
   /** @returns a promise if the records are not in memory */

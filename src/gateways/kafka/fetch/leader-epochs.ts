@@ -1,3 +1,5 @@
+import { pushAll } from '../../../base/lists.ts'
+import { whenLoaded } from '../../../base/not-loaded.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { queueEndAt } from '../../../broker/offsets/log-epochs.ts'
@@ -20,7 +22,7 @@ import {
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { absenceOf } from '../partitions.ts'
-import { permittedTopic, unreadableCode } from './readable.ts'
+import { permittedTopic, sideBySide, unreadableCode } from './readable.ts'
 
 const askedPartition = struct({
   partition: int32,
@@ -69,7 +71,7 @@ export function epochErrorOf({ broker: { history }, log }: GatewayParts, given: 
 /**
  * The epoch of an offset. Retained records count as the oldest of the log.
  * @param logOffset that of its record, if it is known
- * @throws the disk's error, without `logOffset`
+ * @throws NotLoaded and the disk's error, without `logOffset`
  */
 export function epochAt(
   { history, store }: Broker,
@@ -79,6 +81,12 @@ export function epochAt(
 ): number {
   const { queue } = view
   if (offset >= queue.maxOffset) return history.epoch
+  const run = logOffset === undefined && view.isLocal(offset) && store.sealed.remoteRun(queue, offset)
+  if (run) {
+    const first = history.epochs.numberAt(run.firstPosition)
+    if ((offset <= run.from && !run.isCut) || first === history.epochs.numberAt(run.lastPosition))
+      return first
+  }
   const at = view.isLocal(offset)
     ? (logOffset ?? store.sealed.entryFrom(queue, offset)?.physicalOffset)
     : store.log.minOffset
@@ -98,8 +106,12 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
       for (const { partitions: asked, topic: name } of request.topics) {
         const topic = permittedTopic(parts, call, name, ['Sub', 'Get', 'List'])
         const partitions: EpochEnd[] = []
-        for (const each of asked) {
-          partitions.push({ partition: each.partition, ...endOf(parts, topic, each) })
+        for (const some of sideBySide(parts.broker, asked)) {
+          const ends = some.map(async (each) => ({
+            partition: each.partition,
+            ...(await endOf(parts, topic, each)),
+          }))
+          pushAll(partitions, await Promise.all(ends))
           if (slices.isDue()) await slices.pause()
         }
         topics.push({ topic: name, partitions })
@@ -116,11 +128,11 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
   })
 }
 
-function endOf(
+async function endOf(
   parts: GatewayParts,
   topic: KafkaTopic | number,
   asked: ValueOf<typeof askedPartition>,
-): EpochEnd {
+): Promise<EpochEnd> {
   const { history, store } = parts.broker
   const { currentLeaderEpoch, leaderEpoch, partition } = asked
   if (typeof topic === 'number') return { errorCode: topic }
@@ -132,7 +144,10 @@ function endOf(
   try {
     const queue = store.queues.queue(local.queues, queueId)
     const { next, number } = history.epochs.sharedWith(leaderEpoch)
-    return { leaderEpoch: number, endOffset: next ? queueEndAt(queue, next.start) : queue.nextOffset }
+    return {
+      leaderEpoch: number,
+      endOffset: next ? await whenLoaded(() => queueEndAt(queue, next.start)) : queue.nextOffset,
+    }
   } catch (error) {
     return { errorCode: unreadableCode(parts, local, queueId, error) }
   }

@@ -1,7 +1,9 @@
 import { MqError } from '../../../base/errors.ts'
+import { pushAll } from '../../../base/lists.ts'
+import { whenLoaded } from '../../../base/not-loaded.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
-import type { ConsumeQueue } from '../../../broker/view/queue-view.ts'
+import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -11,13 +13,16 @@ import type { KafkaTopic } from '../kafka-topic.ts'
 import { absenceOf } from '../partitions.ts'
 import { epochAt, epochErrorOf } from './leader-epochs.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
-import { partitionView, permittedTopic, unreadableCode } from './readable.ts'
-import { TimeIndex, type TimeSearch } from './time-index.ts'
+import { partitionView, permittedTopic, sideBySide, unreadableCode } from './readable.ts'
+import { searchStartOf, TimeIndex, type TimeSearch } from './time-index.ts'
 
 type Request = RequestOf<typeof ListOffsets>
 type Response = ResponseOf<typeof ListOffsets>
 type WantedPartition = Request['topics'][number]['partitions'][number]
 type Listed = Draft<Response['topics'][number]['partitions'][number]>
+
+/** The last offsets of a partition can be markers, which have no time. */
+const RECENT_COUNT = 64
 
 /** ListOffsets: the start and the end of partitions, and offsets by the time of records. */
 export class OffsetLister {
@@ -55,13 +60,15 @@ export class OffsetLister {
     for (const { partitions: wanted, topic: name } of topics) {
       const topic = permittedTopic(this.#parts, caller, name, ['Sub', 'Get', 'List'])
       const partitions: Listed[] = []
-      for (const each of wanted) {
-        const found =
-          typeof topic === 'number'
-            ? { errorCode: topic }
-            : await this.#find(topic, each, isolationLevel, search)
+      const find = async (each: WantedPartition): Promise<Listed> => ({
+        partition: each.partition,
+        ...(typeof topic === 'number'
+          ? { errorCode: topic }
+          : await this.#find(topic, each, isolationLevel, search)),
+      })
+      for (const some of sideBySide(this.#parts.broker, wanted)) {
+        pushAll(partitions, await Promise.all(some.map(find)))
         if (!search.isWanted()) throw new MqError('shuttingDown', 'the search was given up')
-        partitions.push({ partition: each.partition, ...found })
         if (slices.isDue()) await slices.pause()
       }
       listed.push({ topic: name, partitions })
@@ -86,31 +93,41 @@ export class OffsetLister {
     if (timestamp < Wanted.MAX_TIMESTAMP) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     try {
       const view = partitionView(broker, topic, queueId, isolationLevel)
-      const listed = (offset: number): Listed => ({
+      const listed = async (offset: number): Promise<Listed> => ({
         offset,
-        leaderEpoch: epochAt(broker, view, offset),
+        leaderEpoch: await whenLoaded(() => epochAt(broker, view, offset)),
       })
-      if (timestamp === Wanted.EARLIEST) return listed(view.start)
+      if (timestamp === Wanted.EARLIEST) return await listed(view.start)
       // after a start the last stable offset is too low for a while
       if (!view.isReady) await view.whenReady()
       const { end, queue } = view
-      if (timestamp === Wanted.LATEST) return listed(end)
-      const index = this.#indexOf(topic, queue)
+      if (timestamp === Wanted.LATEST) return await listed(end)
+      const sinceMs = timestamp === Wanted.MAX_TIMESTAMP ? await this.#recentMs(view, search) : timestamp
+      const index = this.#indexOf(topic, queue, await searchStartOf(broker, view, sinceMs))
       const found = await (timestamp === Wanted.MAX_TIMESTAMP
         ? index.latest(end, search)
         : index.firstSince(timestamp, end, search))
-      return topic.isDeleted ? unknown : { ...found, ...(found && listed(found.offset)) }
+      return topic.isDeleted ? unknown : { ...found, ...(found && (await listed(found.offset))) }
     } catch (error) {
       return { errorCode: unreadableCode(this.#parts, topic, queueId, error) }
     }
   }
 
-  #indexOf(topic: Topic, queue: ConsumeQueue): TimeIndex {
+  /** A time that some record of a partition with remote records has reached; else 0. */
+  async #recentMs(view: QueueView, search: TimeSearch): Promise<number> {
+    const { policies, store, views } = this.#parts.broker
+    const { end, queue } = view
+    if (store.sealed.remoteEnd(queue) === 0) return 0
+    const index = new TimeIndex(views.ranges, view, policies.of(queue.topic), end - RECENT_COUNT)
+    return (await index.latest(end, search))?.timestamp ?? 0
+  }
+
+  #indexOf(topic: Topic, queue: ConsumeQueue, from: number): TimeIndex {
     const { policies, views } = this.#parts.broker
     const policy = policies.of(topic.name)
     const known = this.#indexes.get(queue)
-    if (known?.policy === policy) return known
-    const index = new TimeIndex(views.ranges, views.of(queue, 'topic', 'uncommitted'), policy)
+    if (known?.policy === policy && known.reaches(from)) return known
+    const index = new TimeIndex(views.ranges, views.of(queue, 'topic', 'uncommitted'), policy, from)
     this.#indexes.set(queue, index)
     return index
   }

@@ -26,6 +26,9 @@ import { stampOf } from './topic-stamp.ts'
 /** The same limit as for pulls. */
 export const WAIT_MS_MAX = 60_000
 
+/** A fetch without records waits at least so long for the bucket: Kafka's `remote.fetch.max.wait.ms`. */
+const REMOTE_MS_MIN = 500
+
 /** Longest throttle time in a response. A changed quota applies after this time at the latest. */
 const THROTTLE_MS_MAX = 10_000
 
@@ -210,18 +213,27 @@ export class RunningFetch {
   async #gather(): Promise<void> {
     const { broker } = this.#parts
     const gathering = this.#gathering
-    const session = this.#session
+    const remoteUntilMs = broker.host.clock.monoMs() + REMOTE_MS_MIN
     for (let hasRead = false; !this.#isCancelled; hasRead = true) {
       const { ready, quotaWaitMs } = this.#survey()
       const nowMs = broker.host.clock.monoMs()
       const isOver = nowMs >= this.#deadlineMs || this.#hasEnough()
-      if (isOver && (hasRead || ready.length === 0)) return
+      const isExtended = isOver && nowMs < remoteUntilMs && this.#lacksRemote()
+      if (isOver && !isExtended && (hasRead || ready.length === 0)) return
       if (ready.length > 0) await gathering.read(ready)
-      else {
-        if (!session?.hasUntaken) await this.#wait(Math.min(this.#deadlineMs, nowMs + quotaWaitMs))
-        if (session?.hasUntaken) await this.#addActive(session)
-      }
+      else await this.#idle(Math.min(isExtended ? remoteUntilMs : this.#deadlineMs, nowMs + quotaWaitMs))
     }
+  }
+
+  async #idle(deadlineMs: number): Promise<void> {
+    const session = this.#session
+    if (!session?.hasUntaken) await this.#wait(deadlineMs)
+    if (session?.hasUntaken) await this.#addActive(session)
+  }
+
+  #lacksRemote(): boolean {
+    const { bytes, isComplete } = this.#gathering
+    return bytes === 0 && !isComplete && this.#partitions.some(({ next, view }) => view.isRemote(next))
   }
 
   #hasEnough(): boolean {

@@ -1,4 +1,5 @@
 import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
+import type { Broker } from '../../../broker/broker.ts'
 import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import type { OffsetRange } from '../../../broker/view/queue-source.ts'
 import type { QueueView } from '../../../broker/view/queue-view.ts'
@@ -13,6 +14,9 @@ import { timeOf } from '../records/record-time.ts'
 
 /** A block is complete when its messages have this size. A search reads about so much. */
 const BLOCK_BYTES = 2 * 1024 * 1024
+
+/** Kafka 4 refuses a record whose time is further ahead: the default of `message.timestamp.after.max.ms`. */
+const AHEAD_MS_MAX = 3_600_000
 
 /** A record that a search has found. */
 export interface TimedOffset {
@@ -52,12 +56,21 @@ export class TimeIndex {
   readonly #view: QueueView
   #blocks: Block[] = []
   /** Offsets before this one are in the blocks, or deleted. */
-  #end = 0
+  #end: number
+  readonly #from: number
 
-  constructor(ranges: RangeReader, view: QueueView, policy: TopicPolicy) {
+  /** @param from earlier offsets are left out */
+  constructor(ranges: RangeReader, view: QueueView, policy: TopicPolicy, from = 0) {
+    this.#from = from
+    this.#end = from
     this.#ranges = ranges
     this.#view = view
     this.policy = policy
+  }
+
+  /** Whether it serves a search from this offset on, and need not read anything before it. */
+  reaches(offset: number): boolean {
+    return offset >= this.#from && offset <= this.#end
   }
 
   /**
@@ -195,6 +208,13 @@ export class TimeIndex {
     }
     return offset < 0 ? undefined : { offset, timestamp, isBatch }
   }
+}
+
+/** Leaves out the remote records that were stored long before a time. Otherwise a search would download all history. */
+export async function searchStartOf({ store }: Broker, view: QueueView, timeMs: number): Promise<number> {
+  const remoteEnd = store.sealed.remoteEnd(view.queue)
+  if (remoteEnd === 0 || timeMs <= AHEAD_MS_MAX) return 0
+  return Math.min(await view.offsetAt(timeMs - AHEAD_MS_MAX), remoteEnd)
 }
 
 const scan = new RecordScan()

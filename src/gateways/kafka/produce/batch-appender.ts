@@ -289,7 +289,7 @@ export class BatchAppender {
     sent.logAppendTimeMs = NO_TIME
     if (!hasAppendTimeAt(policies.of(topic.name), queue.queueId, sent.baseOffset)) return confirmed
     return confirmed.then(async (outcome) => {
-      if (store.isOpen && !queue.isDeleted)
+      if (store.isOpen && !queue.isDeleted && !store.sealed.remoteRun(queue, sent.baseOffset))
         sent.logAppendTimeMs = (await store.search.storedMsAt(queue, sent.baseOffset)) ?? NO_TIME
       return outcome
     })

@@ -83,7 +83,7 @@ export class Acquisition {
   async takeFrom(source: Source): Promise<void> {
     while (!this.isOver && this.quotaWaitMs(source) === 0) {
       const wanted = Math.min(this.survey(source), this.#order.request.maxRecords - this.count)
-      if (wanted <= 0) return
+      if (wanted <= 0 || source.view.loadRemote(source.shared.cursor.head)) return
       const result = this.#read(source, wanted)
       if (result === false) return
       if (result !== true) await result

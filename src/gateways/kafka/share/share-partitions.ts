@@ -1,7 +1,7 @@
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
 import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
-import { TimeIndex } from '../fetch/time-index.ts'
+import { searchStartOf, TimeIndex } from '../fetch/time-index.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { SharePartition } from './share-partition.ts'
@@ -66,12 +66,14 @@ export class SharePartitions {
     const { queue } = view
     const end = queue.maxOffset
     if (typeof shareStart !== 'number') return shareStart === 'earliest' ? view.start : end
+    const sinceMs = host.clock.nowMs() - shareStart
     const index = new TimeIndex(
       views.ranges,
       views.of(queue, 'topic', 'uncommitted'),
       policies.of(queue.topic),
+      await searchStartOf(this.#parts.broker, view, sinceMs),
     )
     const search = { slices: new WorkSlices(host.clock, 4096), isWanted }
-    return (await index.firstSince(host.clock.nowMs() - shareStart, end, search))?.offset ?? end
+    return (await index.firstSince(sinceMs, end, search))?.offset ?? end
   }
 }

@@ -1,7 +1,9 @@
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { offsetField, onRecord, onTopicOrConsumed, READS } from '../../../auth/requests/rights.ts'
+import { messageOf } from '../../../base/errors.ts'
 import { permittedByKey } from '../../../broker/admin/permitted-query.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { unsearchedRemark } from '../../../protocol/body/unsearched.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
@@ -41,6 +43,7 @@ export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily
       }
     },
     [RequestCode.QUERY_MESSAGE]: async (request) => {
+      const gap: { remark?: string; code?: number } = {}
       const found = await permittedByKey(broker, senders.callerOf(request), {
         topic: request.text('topic'),
         key: request.text('key'),
@@ -49,6 +52,10 @@ export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily
         isTag: request.optionalText('indexType') === 'T' && !request.boolean(UNIQUE_KEY_FLAG),
         beginMs: timeOf(request, 'beginTimestamp'),
         endMs: timeOf(request, 'endTimestamp'),
+        onIncomplete: (untilMs, error) => {
+          gap.remark = unsearchedRemark(untilMs, error ? messageOf(error) : 'search again with that end time')
+          if (error) gap.code = ResponseCode.SYSTEM_BUSY
+        },
       })
       if (found.length === 0) {
         const extFields = { indexLastUpdateTimestamp: '0', indexLastUpdatePhyoffset: '0' }
@@ -56,6 +63,7 @@ export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily
           code: ResponseCode.QUERY_NOT_FOUND,
           remark: 'can not find message, maybe time range not correct',
           extFields,
+          ...gap,
         }
       }
       const { endMs, endOffset } = messages.indexed
@@ -63,7 +71,7 @@ export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily
         indexLastUpdateTimestamp: String(endMs),
         indexLastUpdatePhyoffset: String(endOffset),
       }
-      return { body: Buffer.concat(found), extFields }
+      return { body: Buffer.concat(found), extFields, ...(gap.remark && { remark: gap.remark }) }
     },
   }
 }

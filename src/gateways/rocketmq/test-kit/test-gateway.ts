@@ -65,10 +65,13 @@ export class TestGateway {
   }
 
   static async open(
-    options: Parameters<typeof BrokerFixture.open>[0] = {},
+    options: Parameters<typeof BrokerFixture.open>[0] | BrokerFixture = {},
     authority?: Authority,
   ): Promise<TestGateway> {
-    const gateway = new TestGateway(BrokerFixture.open(options), authority)
+    const gateway = new TestGateway(
+      options instanceof BrokerFixture ? options : BrokerFixture.open(options),
+      authority,
+    )
     const accept = (connection: Connection): void => gateway.rocketmq.accept(connection)
     gateway.#listener = await gateway.#within(
       gateway.test.host.net.listen({ host: HOST, port: 10_911 }, accept, 'clients'),

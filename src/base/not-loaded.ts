@@ -1,19 +1,23 @@
-import { MqError } from '../../base/errors.ts'
+import { MqError } from './errors.ts'
 
 /** A read that needs more pieces than the cache holds would never end. */
-const LOADS_MAX = 256
+export const LOADS_MAX = 256
 
 /** Thrown by a synchronous read of records that only the bucket has. They are being loaded. */
 export class NotLoaded extends MqError {
   /** Resolves when the read can be repeated, or with the error of the bucket. */
   readonly loaded: Promise<{ readonly error: unknown } | undefined>
+  /** If the catcher clears it at once, nothing is loaded. */
+  isWanted = true
 
-  constructor(loading: Promise<unknown>) {
+  constructor(load: () => Promise<unknown>) {
     super('busy', 'the message is being loaded from the bucket; try again')
-    this.loaded = loading.then(
-      () => undefined,
-      (error) => ({ error }),
-    )
+    this.loaded = Promise.resolve()
+      .then(() => this.isWanted && load())
+      .then(
+        () => undefined,
+        (error) => ({ error }),
+      )
   }
 }
 
@@ -29,5 +33,16 @@ export function whenLoaded<Result>(work: () => Result, loadsLeft = LOADS_MAX): R
     return error.loaded.then((failure) =>
       failure ? Promise.reject(failure.error) : whenLoaded(work, loadsLeft - 1),
     )
+  }
+}
+
+/** For work that must not depend on the bucket. @returns undefined instead of making a request */
+export function unlessRemote<Result>(work: () => Result): Result | undefined {
+  try {
+    return work()
+  } catch (error) {
+    if (!(error instanceof NotLoaded)) throw error
+    error.isWanted = false
+    return undefined
   }
 }

@@ -1,0 +1,156 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { TestProducers } from '../broker/test-kit/test-producers.ts'
+import { Fetch } from '../gateways/kafka/fetch/fetch-api.ts'
+import { OffsetForLeaderEpoch } from '../gateways/kafka/fetch/leader-epochs.ts'
+import { ListOffsets, Wanted } from '../gateways/kafka/fetch/list-offsets-api.ts'
+import { kafkaState } from '../gateways/kafka/state/kafka-state.ts'
+import { fetchedRecords, fetchOf, partitionsOf } from '../gateways/kafka/test-kit/test-fetches.ts'
+import { TestKafka } from '../gateways/kafka/test-kit/test-kafka.ts'
+import { configureShare, TestSharer } from '../gateways/kafka/test-kit/test-sharer.ts'
+import { TestGateway } from '../gateways/rocketmq/test-kit/test-gateway.ts'
+import { unsearchedIn } from '../protocol/body/unsearched.ts'
+import { RequestCode } from '../protocol/frame/request-code.ts'
+import { ResponseCode } from '../protocol/frame/response-code.ts'
+import { TestTier } from '../tiering/test-kit/test-tier.ts'
+
+const topic = 'orders'
+
+describe('Kafka clients of remote records', () => {
+  const newTier = () => new TestTier({ features: [kafkaState] })
+
+  for (const sessionEpoch of [-1, 0])
+    it(`fetch local partitions at once, and remote ones side by side (session epoch ${sessionEpoch})`, async (t) => {
+      const tier = newTier()
+      tier.test.topic(topic, 3)
+      for (const queueId of [0, 1]) {
+        await tier.test.send({ topic, queueId })
+        await tier.offload()
+      }
+      await tier.test.send({ topic, queueId: 2 })
+      const kafka = await TestKafka.open(t, { test: tier.test })
+      const counts = async (offsets: number[], maxWaitMs: number) => {
+        const response = await tier.done(
+          kafka.client.ask(Fetch, fetchOf(topic, offsets, { maxWaitMs, sessionEpoch }), 12),
+        )
+        return partitionsOf(response).map((each) => fetchedRecords(each).length)
+      }
+      const reads = tier.setReads({ fault: 'failed', delayMs: 5000 })
+      const beganMs = tier.clock.monoMs()
+      assert.deepEqual(await counts([0, 0, 0], 500), [0, 0, 1])
+      assert.deepEqual(await counts([0, 0, 1], 500), [0, 0, 0])
+      assert.equal(reads.count, 2)
+      tier.setReads({ delayMs: 50 })
+      assert.deepEqual(await counts([0, 1, 1], 60_000), [1, 0, 0])
+      assert.ok(tier.clock.monoMs() - beganMs < 60_000)
+      assert.deepEqual(await counts([1, 0, 1], 0), [0, 1, 0])
+    })
+
+  it('read committed records across the gaps of markers, and find the end of an epoch', async (t) => {
+    let tier = newTier()
+    tier.topic(topic)
+    const leaderEpoch = tier.broker.history.epoch
+    for (const [index, result] of (['commit', 'abort', 'commit'] as const).entries()) {
+      const producers = new TestProducers(tier.test)
+      await producers.sendOpen(1, `record ${index}`)
+      await producers.end(1, result)
+      if (index === 0) tier = await tier.restart()
+      else await tier.offload()
+    }
+    const kafka = await TestKafka.open(t, { test: tier.test })
+    tier.setReads({ delayMs: 50 })
+    const ends = await kafka.ask(OffsetForLeaderEpoch, { topics: [{ topic, partitions: [{ leaderEpoch }] }] })
+    assert.equal(ends.topics[0]?.partitions[0]?.errorCode, 0)
+    const request = fetchOf(topic, [0], { isolationLevel: 1, maxWaitMs: 1000, minBytes: 10_000 })
+    const [partition] = partitionsOf(await kafka.ask(Fetch, request, 12))
+    assert.deepEqual(
+      fetchedRecords(partition).map(({ value }) => String(value)),
+      ['record 0', 'record 2'],
+    )
+  })
+
+  it('list offsets without reading older history, and share remote records', async (t) => {
+    const tier = newTier()
+    const oldMs = tier.clock.nowMs()
+    await tier.send(topic, 3)
+    await tier.offload()
+    const newMs = tier.clock.nowMs() + 7_200_000
+    for (let count = 0; count < 64; count++) tier.test.put({ topic, clientAheadMs: 7_200_000 })
+    const kafka = await TestKafka.open(t, { test: tier.test })
+    const offsetAt = async (timestamp: number) =>
+      (await kafka.ask(ListOffsets, { topics: [{ topic, partitions: [{ timestamp }] }] })).topics[0]
+        ?.partitions[0]?.offset
+    const sealedReads = tier.setReads({ delayMs: 50 })
+    assert.deepEqual(
+      [await offsetAt(Wanted.EARLIEST), await offsetAt(newMs), await offsetAt(Wanted.MAX_TIMESTAMP)],
+      [0, 3, 3],
+    )
+    assert.equal(sealedReads.count, 0)
+    await configureShare(kafka, { 'auto.offset.reset': 'earliest' })
+    const sharer = await TestSharer.join(kafka, 'a', topic)
+    assert.equal(await sharer.fetch({ maxWaitMs: 60_000 }), '0-66x1')
+    assert.equal(await offsetAt(oldMs), 0)
+  })
+})
+
+describe('RocketMQ clients of remote messages', () => {
+  async function open(t: TestContext) {
+    const tier = new TestTier()
+    await tier.send(topic, 3)
+    await tier.offload()
+    const gateway = await TestGateway.open(tier.test)
+    t.after(() => gateway.close())
+    const connection = await gateway.connect()
+    const ask = async (code: number, fields: Record<string, string>) => {
+      const asked = connection.post(code, { topic, ...fields })
+      await tier.clock.advanceUntil(() => asked.hasResponse, 20_000)
+      return asked.response ?? assert.fail('no response')
+    }
+    return { tier, ask }
+  }
+  const query = { key: 'orders-0', maxNum: '32', beginTimestamp: '0', endTimestamp: '9223372036854775807' }
+  const pull = {
+    consumerGroup: 'g',
+    queueId: '0',
+    queueOffset: '0',
+    maxMsgNums: '32',
+    sysFlag: '4',
+    commitOffset: '0',
+  }
+
+  for (const [name, fields] of [
+    [
+      'PULL_MESSAGE',
+      {
+        ...pull,
+        suspendTimeoutMillis: '0',
+        subscription: 'KEYS is not null',
+        expressionType: 'SQL92',
+        subVersion: '0',
+      },
+    ],
+    ['VIEW_MESSAGE_BY_ID', { offset: '0' }],
+    ['QUERY_MESSAGE', query],
+    ['QUERY_CONSUME_QUEUE', { queueId: '0', index: '0', count: '3' }],
+    ['SEARCH_OFFSET_BY_TIMESTAMP', { queueId: '0', timestamp: '1' }],
+    ['CONSUMER_SEND_MSG_BACK', { offset: '0', group: 'g', delayLevel: '1' }],
+  ] as const)
+    it(`get busy for ${name} only while the bucket hangs`, async (t) => {
+      const { tier, ask } = await open(t)
+      tier.setReads({ fault: 'failed', delayMs: 30_000 })
+      assert.equal((await ask(RequestCode[name], fields)).code, ResponseCode.SYSTEM_BUSY)
+      await tier.clock.advance(30_000)
+      tier.setReads({ delayMs: 50 })
+      const { code, remark } = await ask(RequestCode[name], fields)
+      assert.equal(code, ResponseCode.SUCCESS, remark)
+    })
+
+  it('get the local results of a key, and learn what was not searched', async (t) => {
+    const { tier, ask } = await open(t)
+    await tier.test.send({ topic, body: 'local', properties: { KEYS: query.key } })
+    tier.setOutage(true)
+    const { body, remark } = await ask(RequestCode.QUERY_MESSAGE, query)
+    assert.ok(body?.includes('local'))
+    assert.equal(unsearchedIn(remark)?.untilMs, tier.store.earliestStoredMs())
+  })
+})
