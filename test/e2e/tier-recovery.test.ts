@@ -9,6 +9,7 @@ import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { connect } from '#ternmq/client/index.ts'
 import { decodeDocument } from '#ternmq/tiering/format/document.ts'
 import { eventually } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
 import { ServerProcess } from '../harness/server-process.ts'
 import { Ending, testFolder } from '../harness/test-end.ts'
 import { TestMachine } from '../harness/test-machine.ts'
@@ -48,22 +49,22 @@ function checkSecrets(dir: string, keys: readonly string[]): void {
   }
 }
 
-async function clientsOf(ending: Ending, { namesrv, ports }: TestMachine) {
+async function clientsOf(ending: Ending, { namesrv }: TestMachine, amqpPort: number) {
   const client = await connect({ namesrv, log: SILENT_LOG, ...ALICE })
   ending.after(() => client.close())
-  const connection = await connectAmqp(`amqp://root:${ROOT.secretKey}@127.0.0.1:${ports.spare}`)
+  const connection = await connectAmqp(`amqp://root:${ROOT.secretKey}@127.0.0.1:${amqpPort}`)
   ending.after(() => connection.close())
   return { client, channel: await connection.createConfirmChannel() }
 }
 
-async function fill(machine: TestMachine): Promise<void> {
+async function fill(machine: TestMachine, amqpPort: number): Promise<void> {
   await machine.run(`acl create-user alice --password ${ALICE.secretKey} --type Super`)
   await machine.run('device set-password sensor --password device-secret')
   await machine.cli.run('broker', 'set', 'someToken', 'setting-secret')
   for (const topic of ['orders', 'due']) await machine.run(`topic create ${topic}`)
   const ending = new Ending()
   try {
-    const { channel, client } = await clientsOf(ending, machine)
+    const { channel, client } = await clientsOf(ending, machine, amqpPort)
     const [producer, popper] = [
       client.producer(),
       client.pop({ group: 'poppers', topic: 'due', from: 'earliest' }),
@@ -87,10 +88,10 @@ async function fill(machine: TestMachine): Promise<void> {
   }
 }
 
-async function checkFilled(machine: TestMachine): Promise<void> {
+async function checkFilled(machine: TestMachine, amqpPort: number): Promise<void> {
   const ending = new Ending()
   try {
-    const { channel, client } = await eventually(() => clientsOf(ending, machine))
+    const { channel, client } = await eventually(() => clientsOf(ending, machine, amqpPort))
     assert.equal(String(((await channel.get('jobs')) || undefined)?.content), 'job')
     await client
       .transactionProducer({ group: 'shop', check: () => 'commit' })
@@ -120,9 +121,10 @@ describe('ternmq tier', () => {
     const [bucket, backups, conf] = [testFolder(t), testFolder(t), `${testFolder(t)}/broker.conf`]
     const settings = Object.entries({ ...SETTINGS, tieredStoreUrl: pathToFileURL(bucket) })
     writeFileSync(conf, settings.map((each) => each.join('=')).join('\n'), { mode: 0o600 })
+    const { broker: mqttPort, namesrv: amqpPort } = await freePorts()
     const start = (machine: TestMachine): Promise<void> => {
       machine.cli.credentials = ROOT
-      return machine.start('-c', conf, `amqpListenPort=${machine.ports.spare}`, ...SHAPE)
+      return machine.start('-c', conf, `amqpListenPort=${amqpPort}`, `mqttListenPort=${mqttPort}`, ...SHAPE)
     }
     const run = async (code: number, { dir }: TestMachine, ...words: string[]): Promise<string> => {
       const ended = await new ServerProcess(t, [...words, '-c', conf, '--store-path-root-dir', dir]).ended
@@ -130,7 +132,7 @@ describe('ternmq tier', () => {
       return ended.stdout + ended.stderr
     }
     await start(old)
-    await fill(old)
+    await fill(old, amqpPort)
     await eventually(() => filesIn(bucket).some((path) => path.includes('-segment-')))
     const filledMs = Date.now()
     await old.run('topic create last')
@@ -160,7 +162,7 @@ describe('ternmq tier', () => {
     )
     await old.stop()
     await start(next)
-    await checkFilled(next)
+    await checkFilled(next, amqpPort)
     await next.stop()
 
     assert.match(await run(0, copy, 'restore', backupUrl, '--without-users'), /are left out/)

@@ -135,7 +135,7 @@ class TierRestore {
   }
 
   #checked(plans: readonly Plan[]): Promise<RestoreRun> {
-    const stores = plans.map(({ store }) => store)
+    const stores = withNameServer(plans.map(({ store }) => store))
     return RestoreRun.checked(this.#host, this.#job, this.#order, {
       stores,
       settingFiles: [],
@@ -205,6 +205,13 @@ class TierRestore {
     }))
     return { stores, warnings, problems: [...this.#problems, ...problems] }
   }
+}
+
+/** The NameServer above shards or members has its own users, but no snapshot. Without them, it would refuse the clients. */
+function withNameServer(stores: readonly SourceStore[]): readonly SourceStore[] {
+  if (stores.some(({ dir }) => dir === '')) return stores
+  const users = stores[0]?.files.filter(({ path }) => path.startsWith('auth/')) ?? []
+  return [...stores, { dir: '', files: users.map((file) => ({ ...file, path: `namesrv/${file.path}` })) }]
 }
 
 function refusalOf(problem: string): string {

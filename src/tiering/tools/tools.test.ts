@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestMachine } from '../../backup/test-kit/test-backups.ts'
+import { shardsAt, TestMachine } from '../../backup/test-kit/test-backups.ts'
+import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { encodeDocument } from '../format/document.ts'
 import { keysOf, manifestKeyOf } from '../format/tier-manifest.ts'
@@ -97,6 +98,28 @@ describe('tier restore', () => {
     assert.equal((await tools.restore({ acceptsDamage: true })).problems.length, 3)
     await (await tools.start()).checkSwept()
     assert.deepEqual((await new TestTools(tier).restore()).problems, [])
+  })
+
+  it('needs the key of the users, and gives them to the NameServer above a member too', async () => {
+    const rootDir = '/store/replica-2'
+    const tier = new TestTier({ store: { rootDir, commitLogDir: `${rootDir}/commitlog` } })
+    const users = Buffer.from(
+      '{"users":[{"sealedPassword":"gcm1:AAAAAAAAAAAAAAAAtPVFDmXZBx66DXHskiF40t4="}]}',
+    )
+    tier.disk.mkdirSync(`${rootDir}/auth/config`)
+    replaceFileSync(tier.disk, `${rootDir}/auth/config/users.json`, users)
+    await tier.clock.advance(20_000)
+    const [tools, config] = [new TestTools(tier), shardsAt('/store')]
+    await assert.rejects(tools.restore({ config }), /replica-\*\/auth\/secret\.key with --password-key/)
+    const passwordKeys = ['/keys/0', '/keys/1']
+    tools.disk.mkdirSync('/keys')
+    for (const [fill, path] of passwordKeys.entries())
+      replaceFileSync(tools.disk, path, Buffer.from(Buffer.alloc(32, fill).toString('base64')))
+    await tools.restore({ config, passwordKeys })
+    for (const dir of ['/store/replica-0/auth', '/store/namesrv/auth']) {
+      assert.deepEqual(readFile(tools.disk, `${dir}/config/users.json`), users)
+      assert.deepEqual(readFile(tools.disk, `${dir}/secret.key`), readFile(tools.disk, '/keys/1'))
+    }
   })
 
   it('puts shards and members in their folders', () => {
