@@ -113,11 +113,12 @@ export class TieringRun {
     const { address, clock, disk, system } = machine
     machine.system = undefined
     await system?.close()
-    const { opCount } = disk
+    const changes: string[] = []
+    disk.fail(({ index, kind, path }) => index >= 0 && changes.push(`${kind} ${path}`) > 0, 'EIO')
     await new Promise<void>((resolve) => void this.stage.clock.after(STEP_MS, resolve))
     assert(!this.bucket.isOpenAt(machine), `I61: ${address} has not closed its bucket`)
     assert.equal(clock.timerCount, 0, `I61: ${address} has timers after its stop`)
-    assert.equal(disk.opCount, opCount, `I61: ${address} has changed its disk after its stop`)
+    assert.equal(changes.length, 0, `I61: ${address} has changed its disk after its stop: ${changes}`)
   }
 
   async advance(delayMs: number): Promise<void> {
