@@ -473,7 +473,7 @@ export class MessageStore extends StoreParts {
         this.pipeline.drain(),
         this.retention.stopped(),
         this.scrubber.stop(),
-        this.segments.settled(),
+        this.segments.stop(),
       ]),
     )
     if (!isDrained) this.pipeline.answerUnconfirmed(this.log.writtenEnd, 'flushTimeout')

@@ -90,11 +90,13 @@ export class Adoption {
     const isGone = ({ name, object }: Segment): boolean =>
       replaced.has(name) || ((isWhole || folded.has(name)) && object !== undefined && !objects.has(object))
     if (found.length === 0 && !segments.all.some(isGone)) return
-    await segments.exclusive(async () => {
-      const add = await sideBySide(found, READS, (each) => segments.remote.take(each.entry, each))
-      await segments.remote.sync()
-      await segments.commit({ add, dropSegments: segments.all.filter(isGone), notes })
-    })
+    await segments.exclusive(() =>
+      segments.beforeStop(async () => {
+        const add = await sideBySide(found, READS, (each) => segments.remote.take(each.entry, each))
+        await segments.remote.sync()
+        await segments.commit({ add, dropSegments: segments.all.filter(isGone), notes })
+      }),
+    )
   }
 
   /**
@@ -113,7 +115,7 @@ export class Adoption {
       const segment = own.get(name)
       if (segment && segment.object !== object) objects.set(segment, object)
     }
-    if (objects.size > 0) await segments.commit({ objects, notes })
+    if (objects.size > 0) await segments.beforeStop(() => segments.commit({ objects, notes }))
     for (const segment of objects.keys()) {
       segments.remote.protect(segment)
       if (!segments.damage.isIntact(segment)) segments.remote.dropDamaged(segment)

@@ -63,6 +63,8 @@ export class Segments {
   #lastJob: Promise<unknown> | undefined
   #lastCommit: Promise<unknown> | undefined
   #commitCount = 0
+  readonly #awaited = new Set<Promise<void>>()
+  #isStopping = false
 
   constructor(parts: Parts) {
     const { deletedEnd, hasReplicas = () => false, host, place } = parts
@@ -211,6 +213,24 @@ export class Segments {
   /** Resolves when no commit is under way. */
   async settled(): Promise<void> {
     while (this.#commitCount > 0) await this.#lastCommit
+  }
+
+  /**
+   * Runs disk work for a caller outside of the store. The next store of this process may use the same files.
+   * @throws MqError shuttingDown after `stop`
+   */
+  async beforeStop(job: () => Promise<void>): Promise<void> {
+    if (this.#isStopping) throw new MqError('shuttingDown', 'the store is being closed')
+    const work = job()
+    this.#awaited.add(work)
+    await work.finally(() => this.#awaited.delete(work))
+  }
+
+  /** Waits for commits, and for the jobs of `beforeStop`. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    if (this.#awaited.size > 0) await Promise.allSettled(this.#awaited)
+    await this.settled()
   }
 
   close(): void {

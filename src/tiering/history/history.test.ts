@@ -148,3 +148,25 @@ describe('a read from the bucket', () => {
     }
   })
 })
+
+describe('a broker that stops during an adoption', () => {
+  it('does not change its disk afterwards', async () => {
+    const tier = new TestTier({ tier: { runsMax: 0 }, store: { commitLogFileBytes: 8192 } })
+    const { clock, disk } = tier
+    let countAtStop: Promise<number> | undefined
+    disk.slowDown(
+      ({ kind, path }) => kind === 'write' && path.endsWith('.copy'),
+      () => {
+        countAtStop ??= tier.test.close().then(() => disk.opCount)
+        // longer than the stop waits for its last snapshot
+        return new Promise((resolve) => void clock.after(4000, resolve))
+      },
+    )
+    for (let round = 0; round < 60 && !countAtStop; round++) {
+      await tier.send('a', 10, 600)
+      await clock.advance(2000)
+    }
+    await clock.advance(10_000)
+    assert.equal(disk.opCount, await countAtStop)
+  })
+})
