@@ -16,6 +16,8 @@ export const requestFaults = { slow: 2, failed: 1, lost: 2, late: 2, repeated: 2
 export class FaultyBucket extends MemoryObjects {
   override readonly objects: WatchedObjects
   readonly ledger: BucketLedger
+  /** Keys of the objects that were ever damaged. */
+  readonly damaged = new Set<string | undefined>()
   /** Share of the requests with a fault. */
   faultShare = 0
   /** When the last outage, damage or late request ends. */
@@ -79,6 +81,7 @@ export class FaultyBucket extends MemoryObjects {
         : draw(random, { flipped: 3, truncated: 1, missing: 1 })
       const at = Math.floor(fraction(random) * content.length)
       content.writeUInt8(content.readUInt8(at) ^ 16, at)
+      this.damaged.add(key)
       noteEvent(this.#stage, `${fault} object`, { key })
       this.objects.tamper(
         key,

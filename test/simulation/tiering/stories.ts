@@ -100,7 +100,7 @@ async function restore(
   }
 }
 
-/** I62: a replica with an empty disk copies no history. */
+/** I62: a replica with an empty disk copies no intact history. */
 async function emptyReplica(run: TieringRun): Promise<void> {
   const { bucket, site, stage } = run
   await run.begin()
@@ -111,7 +111,8 @@ async function emptyReplica(run: TieringRun): Promise<void> {
       site.machines.filter((each) => each !== run.leader),
     ) ?? assert.fail()
   const history = run.leader.system?.broker?.store.segments.all.filter(({ isRemote }) => isRemote) ?? []
-  const runs = history.flatMap((segment) => segment.runs)
+  // another replica may still have the records of a damaged object
+  const runs = history.flatMap((segment) => (bucket.damaged.has(segment.object) ? [] : segment.runs))
   noteEvent(stage, runs.length > 0 ? 'empty replica with history' : 'empty replica', { on: machine.address })
   if (below(stage.random, 3) === 0) bucket.cutOff([machine], SWEEP_MS)
   site.replace(machine)
@@ -138,7 +139,7 @@ async function failover(run: TieringRun): Promise<void> {
   await run.begin()
   await untilArchived(run)
   for (const other of [slave, site.namesrv]) stage.network.partition(master.address, other.address)
-  await run.advance(below(stage.random, 1000))
+  await run.advance(oneOf(stage.random, [0, 400, 1000, 4000]) ?? 0)
   await interrupt(run)
   master.process.pause()
   const { atMs, log } = bucket.ledger.last?.manifest.snapshot ?? assert.fail()

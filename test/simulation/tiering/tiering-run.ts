@@ -42,7 +42,7 @@ export class TieringRun {
     const { folds, isSmall } = this.#plan
     const site = new RetentionSite(
       { ...this.stage, bucketsOf: this.bucket.bucketsOf },
-      { ...place, capacityBytes: (isSmall ? 1.75 : 32) * MIB, isExpiring: !isSmall, isOld: false },
+      { ...place, capacityBytes: (isSmall ? 3 : 32) * MIB, isExpiring: !isSmall, isOld: false },
     )
     for (const machine of site.machines)
       machine.configure({
@@ -50,6 +50,7 @@ export class TieringRun {
         tieredStoreUrl: 's3://memory',
         tieredStoreUploadIntervalMs: String(INTERVAL_MS),
         tieredStoreDeleteDelayMs: String(DELETE_DELAY_MS),
+        ...(isSmall && { diskMaxUsedSpaceRatio: '20' }),
         ...(folds && { tieredStoreIndexEntries: '0' }),
         ...(place.shape !== 'pair' && { namesrvAddr: '' }),
       })
