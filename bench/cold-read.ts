@@ -3,8 +3,7 @@
 // synchronously, as near the end of the log, and `far` in the thread pool. Estimate: a record of 1.1 KiB touches 1.3
 // pages of 4 KiB, which is 4.7 times its size.
 import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -13,6 +12,8 @@ import { RealDisk } from '#ternmq/base/host/real/real-disk.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { TestStore, testHost, testSettings } from '#ternmq/store/test-kit/test-store.ts'
 import { type LimitCheck, reportLimits } from './measure/limits.ts'
+import { evictFiles } from './measure/page-cache.ts'
+import { ioCount } from './measure/process-stats.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -88,14 +89,17 @@ async function measure(
   count: number,
 ): Promise<LimitCheck> {
   const test = open(rootDir, way)
-  const evict = ['dd', 'if={}', 'iflag=nocache', 'count=0', 'status=none']
-  execFileSync('find', [rootDir, '-type', 'f', '-exec', ...evict, ';'])
-  const [bytesBefore, cpuBefore, beganMs] = [ioCount('read_bytes'), process.cpuUsage(), performance.now()]
-  const callsBefore = ioCount('syscr')
+  evictFiles(rootDir)
+  const [bytesBefore, cpuBefore, beganMs] = [
+    ioCount(process.pid, 'read_bytes'),
+    process.cpuUsage(),
+    performance.now(),
+  ]
+  const callsBefore = ioCount(process.pid, 'syscr')
   const read = await drain(test, given)
   const [ms, { system, user }] = [performance.now() - beganMs, process.cpuUsage(cpuBefore)]
-  const calls = ioCount('syscr') - callsBefore
-  const ratio = (ioCount('read_bytes') - bytesBefore) / read.bytes
+  const calls = ioCount(process.pid, 'syscr') - callsBefore
+  const ratio = (ioCount(process.pid, 'read_bytes') - bytesBefore) / read.bytes
   await test.store.close()
   assert.equal(read.count, count)
   assert.ok(ratio > 0.9, 'the files were not read from a device. Choose another --store-dir')
@@ -121,8 +125,4 @@ async function drain({ store }: TestStore, { queueCount }: Case): Promise<{ byte
       read.count += reader.count
     }
   return read
-}
-
-function ioCount(name: 'read_bytes' | 'syscr'): number {
-  return Number(new RegExp(`^${name}: (\\d+)`, 'm').exec(readFileSync('/proc/self/io', 'utf8'))?.[1])
 }

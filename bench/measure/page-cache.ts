@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { appendFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 
@@ -12,4 +13,10 @@ export function touchMemory(dir: string, bytes: number): void {
   const part = Buffer.alloc(PART_BYTES)
   for (let done = 0; done < bytes; done += PART_BYTES) appendFileSync(path, part)
   rmSync(path)
+}
+
+/** Drops the files below a folder from the page cache, with GNU dd. */
+export function evictFiles(dir: string): void {
+  const evict = ['dd', 'if={}', 'iflag=nocache', 'count=0', 'status=none']
+  execFileSync('find', [dir, '-ignore_readdir_race', '-type', 'f', '-exec', ...evict, ';'])
 }

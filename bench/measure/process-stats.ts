@@ -62,6 +62,11 @@ export function memoryMiB(pids: readonly number[], field: 'VmRSS' | 'VmHWM' | 'R
   return kib / 1024
 }
 
+/** One field of /proc/PID/io. */
+export function ioCount(pid: number, field: 'rchar' | 'read_bytes' | 'syscr'): number {
+  return Number(new RegExp(`^${field}: (\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
+}
+
 /** CPU time of the whole machine since boot (user, nice, system, irq, softirq), in seconds. */
 export function machineBusyS(): number {
   const [user, nice, system, , , irq, softirq] = (readProc('/proc/stat') ?? '')

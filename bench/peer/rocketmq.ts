@@ -68,11 +68,17 @@ const TLS = [
   `-Dtls.server.keyPath=${certificatePath('server.key')}`,
 ]
 
+interface RocketmqOptions extends PlanOptions {
+  readonly heap: Heap
+  /** Further settings of the master. */
+  readonly settings?: Properties
+}
+
 /**
  * Apache RocketMQ from Maven Central: a NameServer and one broker, with default settings unless
  * listed here.
  */
-export async function rocketmqPlan(options: PlanOptions & { readonly heap: Heap }): Promise<ServerPlan> {
+export async function rocketmqPlan(options: RocketmqOptions): Promise<ServerPlan> {
   mavenPackage(JARS, 'lib')
   const ports = await freePorts()
   const processes = new ServerProcesses(options.storeParent, 'rocketmq')
@@ -194,13 +200,14 @@ function writeNamesrv(dir: string, port: number): void {
   })
 }
 
-function writeMaster(dir: string, ports: Ports, options: PlanOptions): void {
+function writeMaster(dir: string, ports: Ports, options: RocketmqOptions): void {
   mkdirSync(join(dir, 'store'))
   const role = options.masterRole ? { brokerRole: options.masterRole, inSyncReplicas: 2 } : {}
   writeProperties(join(dir, 'broker.conf'), {
     ...brokerSettings(dir, ports, options.flushDiskType),
     ...role,
     ...(options.hasUsers && USERS),
+    ...options.settings,
   })
 }
 
