@@ -144,15 +144,24 @@ export class RequestDispatcher implements RequestSink {
         watch?.responded({})
       } else this.#dispatchSlow(connection, header, bodyAt, bodyEnd, { check, watch })
     } catch (error) {
-      if (error instanceof NotLoaded && (this.#loadCounts.get(header) ?? 0) < LOADS_MAX) {
-        void this.#repeat(connection, header, bodyEnd, { loaded: error.loaded, watch })
-        return
-      }
-      watch?.failed(error)
-      // the stream cannot be parsed any further, so the connection is closed
-      if (error instanceof MqError && (error.kind === 'badFrame' || error.kind === 'badHeader')) throw error
-      this.refuse(connection, header.code, header, error)
+      this.#failed(connection, header, bodyEnd, { error, watch })
     }
+  }
+
+  #failed(
+    connection: RemotingConnection,
+    header: HeaderScan,
+    bodyEnd: number,
+    { error, watch }: { readonly error: unknown; readonly watch: Watch | undefined },
+  ): void {
+    if (error instanceof NotLoaded && (this.#loadCounts.get(header) ?? 0) < LOADS_MAX) {
+      void this.#repeat(connection, header, bodyEnd, { loaded: error.loaded, watch })
+      return
+    }
+    watch?.failed(error)
+    // the stream cannot be parsed any further, so the connection is closed
+    if (error instanceof MqError && (error.kind === 'badFrame' || error.kind === 'badHeader')) throw error
+    this.refuse(connection, header.code, header, error)
   }
 
   /** Dispatches a request again when its record has come from the bucket, as its client could do after `busy`. */

@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { OPERATOR } from '../broker/exchanges/model/clients.ts'
+import { TestHosts, testMessage } from '../broker/exchanges/test-kit/test-hosts.ts'
 import { queueEndAt } from '../broker/offsets/log-epochs.ts'
 import { storedMsAt } from '../broker/offsets/stored-time.ts'
 import { PLAIN_RULES } from '../broker/queues/model/queue-rules.ts'
 import { PERMIT_ALL } from '../broker/sessions/model/permit.ts'
+import { LiteFixture } from '../broker/test-kit/test-lite.ts'
 import { TestPops, waiterOf } from '../broker/test-kit/test-pops.ts'
 import { TestProducers } from '../broker/test-kit/test-producers.ts'
 import { messageWith, TestReceiver, textOf } from '../broker/test-kit/test-queues.ts'
+import { putRecord, readRecords } from '../broker/test-kit/test-retention.ts'
 import { TestLink, topicMessage } from '../broker/test-kit/test-sessions.ts'
-import { imageOf } from '../store/test-kit/test-crash.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 const queueOf = ({ store }: TestTier, topic = 'orders') => store.queues.queue(store.topic(topic), 0)
@@ -166,7 +169,7 @@ describe('work that needs no bucket', () => {
       await new TestProducers(tier.test).send()
       await tier.offload()
       tier.setReads(fate)
-      tier = tier.beside(imageOf(tier.disk, 'kill').copy({ clock: tier.clock }))
+      tier = tier.afterKill()
       await tier.clock.advance(100)
       assert.equal((await new TestProducers(tier.test).send()).kind, kind)
     })
@@ -187,5 +190,102 @@ describe('work that needs no bucket', () => {
     tier.setOutage(true)
     await tier.clock.advance(150_000)
     assert.equal(view.start, 4)
+  })
+})
+
+describe('remote runs', () => {
+  it('stay in a topic that becomes compacted, with the tombstones of their values', async () => {
+    const tier = new TestTier()
+    const { broker, store } = tier
+    tier.topic('orders')
+    const queue = queueOf(tier)
+    putRecord(broker, queue, { key: 'a', value: 'remote' })
+    await tier.offload()
+    tier.topic('orders', { 'cleanup.policy': 'compact', 'delete.retention.ms': '1000' })
+    for (const value of ['replaced', null]) putRecord(broker, queue, { key: 'a', value })
+    const reads = tier.setReads({})
+    const compact = async () => {
+      await tier.offload()
+      await tier.done(store.deleteExpired())
+      return store.segments.runsOf(queue).map(({ segment }) => segment.name)
+    }
+    const values = async () => (await tier.done(readRecords(broker, queue))).map(({ value }) => value)
+    assert.deepEqual(await compact(), await compact())
+    assert.equal(reads.count, 0)
+    assert.deepEqual(await values(), ['remote', null])
+    broker.retained.starts.raise('orders', new Map([[0, 1]]))
+    await compact()
+    assert.deepEqual(await values(), [])
+  })
+
+  it('serve lite topics after a start in an outage', async () => {
+    let tier = new TestTier()
+    const fixture = () => Object.assign(new LiteFixture(), { test: tier.test })
+    await fixture().declare().send('a1', 'a2')
+    await tier.offload()
+    const reads = tier.setReads({ fault: 'failed', delayMs: 5000 })
+    tier = await tier.restart()
+    const lite = fixture()
+    await tier.clock.advance(120_000)
+    await lite.send('b1')
+    assert.equal(reads.count, 0)
+    assert.deepEqual(await lite.texts('b'), ['b1'])
+    await assert.rejects(lite.texts('a'), { kind: 'busy' })
+    tier.setReads({ delayMs: 50 })
+    assert.deepEqual(await lite.texts('a'), ['a1', 'a2'])
+  })
+
+  it('reach a stream consumer after an outage', async (t) => {
+    const tier = new TestTier()
+    const hosts = new TestHosts(t, tier.test)
+    const { queues } = hosts.host
+    hosts.queue('s', { 'x-queue-type': 'stream' })
+    hosts.host.publisher.publish(testMessage('', ['s']), OPERATOR)
+    await tier.offload()
+    const reads = tier.setReads({ fault: 'failed' })
+    const receiver = Object.assign(new TestReceiver(), { credit: 1 })
+    const options = {
+      isExclusive: false,
+      needsAck: true,
+      prefetch: 1,
+      arguments: { 'x-stream-offset': 'first' },
+    }
+    queues.subscribe(queues.get('s', OPERATOR), receiver, options, OPERATOR)
+    await tier.clock.advance(4500)
+    assert.deepEqual([receiver.got.length, reads.count], [0, 5])
+    tier.setOutage(false)
+    await tier.clock.advance(2000)
+    assert.equal(receiver.got.length, 1)
+  })
+
+  it('have blocks of the same rough size in a volume', async () => {
+    const tier = new TestTier({ tier: { runsMax: 1 }, store: { commitLogFileBytes: 1024 * 1024 } })
+    for (let round = 0; round < 24; round++) {
+      await tier.send('orders', 50, 20_000)
+      await tier.clock.advance(12_000)
+    }
+    const queue = queueOf(tier)
+    const runs = tier.store.segments.runsOf(queue)
+    const [folded, plain] = [true, false].map((isVolume) => {
+      const run = runs.find(({ segment }) => (segment.members !== undefined) === isVolume) ?? assert.fail()
+      return queue.roughEntry(run.from)?.bytes ?? 0
+    })
+    assert.ok(folded && plain && folded < 2 * plain, `${folded} and ${plain} bytes`)
+  })
+
+  it('let timers and delays continue after a kill in an outage', async () => {
+    let tier = new TestTier({ capacityBytes: 4 * 1024 * 1024, store: { commitLogFileBytes: 262_144 } })
+    tier.topic('due')
+    for (const properties of [{ TIMER_DELAY_SEC: '100' }, { DELAY: '6' }, { DELAY: '1' }])
+      await tier.test.send({ topic: 'due', properties })
+    for (let round = 0; round < 40; round++) {
+      await tier.send('orders', 3, 40_000)
+      await tier.clock.advance(1000)
+    }
+    assert.ok(tier.store.sealed.remoteEnd(queueOf(tier, 'due')) > 0)
+    const reads = tier.setReads({ fault: 'failed' })
+    tier = tier.afterKill()
+    await tier.clock.advance(100_000)
+    assert.deepEqual([queueOf(tier, 'due').maxOffset, reads.count], [3, 0])
   })
 })

@@ -81,9 +81,12 @@ export async function queryMessages(
   const [gap] = remarks
     .flatMap((each) => unsearchedIn(each) ?? [])
     .sort((one, other) => other.untilMs - one.untilMs)
+  // `byId` continues the search
+  if (gap && !query.isUnique) context.warn(gap.remark)
+  const reason = query.isUnique ? gap?.remark : 'it lacks a part of the bucket'
   return {
     found,
-    failure: failure ?? (gap && `The result is not complete: ${gap.remark}.`),
+    failure: failure ?? (gap && `The result is not complete: ${reason}.`),
     isCut,
     unsearchedMs: gap?.untilMs,
   }

@@ -69,8 +69,7 @@ export class DeadLetterCounts {
     if (!topic || all === 0) return { all, open: 0 }
     // a slave does not notice the copies that arrive
     if (topics.isCopy || !store.index) return { all, open: undefined }
-    // the key index covers only the local log
-    if (!views.every((view) => view.isLocal(view.start))) return { all, open: undefined }
+    if (!views.every((view) => this.#canSearch(topic, view))) return { all, open: undefined }
     const letters = this.#letters.get(topic) ?? {
       topic,
       ends: new Map(),
@@ -86,9 +85,6 @@ export class DeadLetterCounts {
       letters.isSearched = false
       letters.importCount = this.#importCount
     }
-    // each remote letter would take several requests
-    if (views.some((view) => view.isRemote(Math.max(letters.ends.get(view.queue.queueId) ?? 0, view.start))))
-      return { all, open: undefined }
     if (!letters.search && (this.#uncheckedOf(letters) > 0 || letters.sweptStarts !== startsOf(views))) {
       letters.search = this.#search(group, letters)
       await this.#waitFor(letters.search)
@@ -97,6 +93,12 @@ export class DeadLetterCounts {
     const unchecked = this.#uncheckedOf(letters)
     const isKnown = unchecked === 0 || (letters.isSearched && this.#open.size < OPEN_MAX)
     return { all, open: isKnown ? Math.min(letters.open + unchecked, all) : undefined }
+  }
+
+  /** The key index covers no source, and each remote letter would take several requests. */
+  #canSearch(topic: Topic, view: QueueView): boolean {
+    const checkedEnd = this.#letters.get(topic)?.ends.get(view.queue.queueId) ?? 0
+    return view.isLocal(view.start) && !view.isRemote(Math.max(checkedEnd, view.start))
   }
 
   #viewsOf({ config, name, readQueueNums }: Topic): QueueView[] {

@@ -11,6 +11,7 @@ import type { TierStatus } from '../../broker/tier/tier-status.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { storeFiles } from '../../store/store-files.ts'
 import type { RetentionSettings, StoreSettings } from '../../store/store-settings.ts'
+import { imageOf } from '../../store/test-kit/test-crash.ts'
 import { silentLog, TEST_START_MS, testHost, testSettings } from '../../store/test-kit/test-store.ts'
 import { type TierSettings, tierFeature } from '../broker-tier.ts'
 import { readDocument, readPublished } from '../format/manifest-log.ts'
@@ -99,6 +100,18 @@ export class TestTier {
   async restart(): Promise<TestTier> {
     await this.done(this.test.close())
     return this.beside(this.disk)
+  }
+
+  /** The successor has its own clock and a copy of the bucket, so that the killed broker does nothing more. */
+  afterKill(): TestTier {
+    const clock = new VirtualClock(this.clock.nowMs())
+    const bucket = Object.assign(new MemoryObjects(clock), { fateOf: this.bucket.fateOf })
+    for (const [key, content] of this.bucket.objects) bucket.objects.set(key, content)
+    return new TestTier(
+      this.#options,
+      { ...this.#world, clock, bucket },
+      imageOf(this.disk, 'kill').copy({ clock }),
+    )
   }
 
   /** Creates a topic with one queue, or replaces its settings. */

@@ -71,7 +71,7 @@ export class TopicTail implements QueueFollower {
   }
 
   async #run(): Promise<void> {
-    const { log, scope } = this.#access.parts
+    const { scope } = this.#access.parts
     this.#isRunning = true
     for (await this.#slices.pause(); this.#isWanted; await this.#slices.pause()) {
       try {
@@ -81,16 +81,21 @@ export class TopicTail implements QueueFollower {
         else if (next < view.end && !view.loadRemote(next)) await this.#read(next)
         else break
       } catch (error) {
-        const isBusy = error instanceof MqError && error.kind === 'busy' && typeof this.#next === 'number'
-        if (!isBusy && this.#isWanted)
-          log.warn(
-            { topic: this.#topic.name, error: messageOf(error) },
-            'could not pass on the messages of a topic; retrying',
-          )
-        await scope.sleep(isBusy ? RETRY_MS.busy : RETRY_MS.failed)
+        await this.#afterFailure(error)
       }
     }
     this.#isRunning = false
+  }
+
+  async #afterFailure(error: unknown): Promise<void> {
+    const { log, scope } = this.#access.parts
+    const isBusy = error instanceof MqError && error.kind === 'busy' && typeof this.#next === 'number'
+    if (!isBusy && this.#isWanted)
+      log.warn(
+        { topic: this.#topic.name, error: messageOf(error) },
+        'could not pass on the messages of a topic; retrying',
+      )
+    await scope.sleep(isBusy ? RETRY_MS.busy : RETRY_MS.failed)
   }
 
   /** @returns a promise if the next read must wait */
