@@ -51,10 +51,9 @@ function lossesOf(published: Published, store: StoppedStore): string[] {
   const validEnd = store.validEndIn(published)
   const logBytes = archiveEndOf(published) - validEnd
   const newer = published.history.filter(({ name }) => logEndOf(name) > validEnd)
-  const time = new Date(published.manifest.snapshot?.atMs ?? 0).toISOString()
   return [
     ...(logBytes > 0
-      ? [`up to ${sizeText(logBytes)} of messages after log offset ${validEnd}, and the tables of ${time}`]
+      ? [`up to ${sizeText(logBytes)} of messages after log offset ${validEnd}, with their tables`]
       : []),
     ...(newer.length > 0
       ? [`newer history, up to log offset ${highestOf(newer.map(({ name }) => logEndOf(name)))}`]
