@@ -8,6 +8,7 @@ import { kafkaState } from '../gateways/kafka/state/kafka-state.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from '../gateways/kafka/test-kit/test-fetches.ts'
 import { TestKafka } from '../gateways/kafka/test-kit/test-kafka.ts'
 import { configureShare, TestSharer } from '../gateways/kafka/test-kit/test-sharer.ts'
+import { CreateTopics } from '../gateways/kafka/topics/create-topics.ts'
 import { TestGateway } from '../gateways/rocketmq/test-kit/test-gateway.ts'
 import { unsearchedIn } from '../protocol/body/unsearched.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
@@ -67,6 +68,32 @@ describe('Kafka clients of remote records', () => {
       fetchedRecords(partition).map(({ value }) => String(value)),
       ['record 0', 'record 2'],
     )
+  })
+
+  it('find a remote record whose time is far ahead', async (t) => {
+    const tier = newTier()
+    await tier.send(topic, 70)
+    const timestamp = tier.clock.nowMs() + 86_400_000
+    await tier.test.send({ topic, clientAheadMs: 86_400_000 })
+    await tier.send(topic, 70)
+    await tier.offload()
+    const kafka = await TestKafka.open(t, { test: tier.test })
+    for (const wanted of [timestamp, Wanted.MAX_TIMESTAMP]) {
+      const { topics } = await kafka.ask(ListOffsets, {
+        topics: [{ topic, partitions: [{ timestamp: wanted }] }],
+      })
+      assert.equal(topics[0]?.partitions[0]?.offset, 70)
+    }
+  })
+
+  it('may create a topic with remote.storage.enable=true only at a broker with a bucket', async (t) => {
+    const request = { topics: [{ name: topic, configs: [{ name: 'remote.storage.enable', value: 'true' }] }] }
+    const [plain, tiered] = [await TestKafka.open(t), await TestKafka.open(t, { test: newTier().test })]
+    assert.match(
+      (await plain.ask(CreateTopics, request)).topics[0]?.errorMessage ?? '',
+      /needs the broker setting tieredStoreUrl/,
+    )
+    assert.equal((await tiered.ask(CreateTopics, request)).topics[0]?.errorCode, 0)
   })
 
   it('list offsets without reading older history, and share remote records', async (t) => {

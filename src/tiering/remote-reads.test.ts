@@ -159,20 +159,16 @@ describe('work that needs no bucket', () => {
     assert.equal(reads.count, 0)
   })
 
-  for (const [fate, kind] of [
-    [{}, 'duplicate'],
-    [{ fault: 'failed' }, 'new'],
-  ] as const)
-    it(`takes a batch for ${kind} after a replay of remote records`, async () => {
-      let tier = new TestTier()
-      tier.topic('orders')
-      await new TestProducers(tier.test).send()
-      await tier.offload()
-      tier.setReads(fate)
-      tier = tier.afterKill()
-      await tier.clock.advance(100)
-      assert.equal((await new TestProducers(tier.test).send()).kind, kind)
-    })
+  it('knows a repeated batch after a kill, without the bucket', async () => {
+    let tier = new TestTier()
+    tier.topic('orders')
+    await new TestProducers(tier.test).send()
+    await tier.offload()
+    const reads = tier.setReads({ fault: 'failed' })
+    tier = tier.afterKill()
+    await tier.clock.advance(100)
+    assert.deepEqual([(await new TestProducers(tier.test).send()).kind, reads.count], ['duplicate', 0])
+  })
 
   it('moves starts within remote runs in the background, and over whole runs in an outage', async () => {
     const tier = new TestTier()

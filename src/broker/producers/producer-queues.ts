@@ -117,6 +117,24 @@ export class ProducerQueues {
     for (const state of states) if (state?.canReplay) await this.#replayLater(state)
   }
 
+  /** See `Keeper.saveStateBefore`. */
+  async saveBefore(logEnd: number): Promise<boolean> {
+    const { clock, scope } = this.#parts
+    const slices = new WorkSlices(clock)
+    let isSaved = true
+    for (const state of this.all) {
+      if (slices.isDue()) await slices.pause()
+      if (scope.isClosed) return false
+      if (
+        this.#states.get(state.queue) === state &&
+        !state.queue.isDeleted &&
+        !this.#snapshots.cover(state, logEnd)
+      )
+        isSaved = false
+    }
+    return isSaved
+  }
+
   close(): void {
     try {
       runToEnd(this.#snapshots.savingAll(this.#states.values()))

@@ -53,6 +53,16 @@ export class ProducerSnapshots {
     else this.#held.delete(state)
   }
 
+  /** Hurries the snapshot of a queue. @returns whether the saved one covers its records before a log offset */
+  cover(state: QueueProducers, logEnd: number): boolean {
+    const isCovered = (): boolean => {
+      const saved = this.#table.get(state.queue)
+      return !saved || saved.logEnd >= logEnd || saved.next >= state.next
+    }
+    if (!isCovered()) this.advance(state, true)
+    return isCovered()
+  }
+
   /** Saves all changes now, before a stop. The tables are written after the log is synced. */
   *savingAll(states: Iterable<QueueProducers>): Steps {
     for (const state of states) {

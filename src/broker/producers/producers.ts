@@ -244,6 +244,11 @@ export class Producers implements BrokerFeature {
     return from
   }
 
+  /** See `Keeper.saveStateBefore`. */
+  saveBefore(logEnd: number): Promise<boolean> {
+    return this.#queues.saveBefore(logEnd)
+  }
+
   get #marks(): MarkReader {
     this.#markReader ??= new MarkReader()
     return this.#markReader

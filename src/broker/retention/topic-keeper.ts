@@ -26,7 +26,7 @@ interface Parts {
   readonly scope: Scope
   readonly log: Logger
   readonly role: { readonly isSlave: boolean }
-  readonly metadata: { ensureSynced(): boolean }
+  readonly metadata: { ensureSynced(): boolean; syncAll(): Promise<void> }
   readonly policies: TopicPolicies
   readonly starts: StartOffsets
   readonly owner: RecordOwner
@@ -118,6 +118,16 @@ export class TopicKeeper implements Keeper {
     const { migration, producers } = this.#parts
     const carried = await migration.carriedFrom()
     return isUrgent ? carried : Math.min(carried, producers.retainFrom())
+  }
+
+  async saveStateBefore(end: number): Promise<boolean> {
+    const { metadata, producers, scope } = this.#parts
+    if (!(await producers.saveBefore(end))) return false
+    if (producers.isUnused) return true
+    // the journal gets its lines at the end of the turn
+    await scope.sleep(POLL_MS)
+    if (!scope.isClosed) await metadata.syncAll()
+    return true
   }
 
   completed(record: RecordScan): RecordScan | undefined {

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { fileScrub } from '../../base/file-checks.ts'
-import type { Endpoint } from '../../base/host.ts'
+import type { Disk, Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'
 import { Broker } from '../../broker/broker.ts'
@@ -9,7 +9,7 @@ import { noteExclusion } from '../../replication/exclusion.ts'
 import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { mayFetchFiles } from '../../store/recovery/missing-log.ts'
-import { allLogDirs } from '../../store/store-settings.ts'
+import { allLogDirs, type StoreSettings } from '../../store/store-settings.ts'
 import { CatalogueSeat } from '../catalogue-seat.ts'
 import { Cluster } from '../cluster.ts'
 import type { Competitor } from '../master-slave/competitor.ts'
@@ -144,9 +144,7 @@ export class RunningBroker {
     const advertised = await setup.advertised(await ports.reserve())
     const note = new GroupNote(host.disk, values.storePathRootDir, host.clock.nowMs())
     const storeSettings = setup.storeSettings()
-    const isEmpty =
-      allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0) &&
-      !(note.hasCopies && mayFetchFiles(host.disk, storeSettings))
+    const isEmpty = isEmptyStore(host.disk, storeSettings, note)
     const search = known || held || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
     const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.competitor
     const competitor = other && this.#followsSettings(other, note) ? undefined : other
@@ -301,6 +299,13 @@ export class RunningBroker {
     claim.onLost = (holder) => void contest.lost(holder)
     claim.onWanted = (address) => void contest.wanted(address)
   }
+}
+
+function isEmptyStore(disk: Disk, settings: StoreSettings, note: GroupNote): boolean {
+  return (
+    allLogDirs(settings).every((dir) => disk.listSync(dir).length === 0) &&
+    !(note.hasCopies && mayFetchFiles(disk, settings))
+  )
 }
 
 async function closeUnused(broker: Broker, replication: BrokerReplication): Promise<void> {

@@ -96,10 +96,7 @@ const RULES = {
   preallocate: flag('false', 'true'),
   'remote.log.copy.disable': flag('false', 'true'),
   'remote.log.delete.on.disable': flag('false', 'true'),
-  'remote.storage.enable': {
-    ...flag('false'),
-    expected: 'false (the broker setting tieredStoreUrl turns tiered storage on for all topics)',
-  },
+  'remote.storage.enable': flag('false', 'true'),
   'retention.bytes': long('-1', -1),
   'retention.ms': long(({ fileReservedHours }) => Math.round(fileReservedHours * 3_600_000), -1),
   'segment.bytes': int('1073741824', 14),
@@ -138,4 +135,13 @@ export function checkedKafkaSetting(name: string, given: string | null): string 
   if (value !== undefined && value.length <= VALUE_LENGTH_MAX && rule.isValid(value)) return value
   const shown = JSON.stringify(value?.slice(0, 80) ?? null)
   throw new MqError('invalidParameter', `${name} must be ${rule.expected}, got ${shown}`)
+}
+
+/** @throws MqError invalidParameter if the settings rely on a bucket */
+export function checkWithoutBucket(settings: ReadonlyMap<string, string>): void {
+  if (settings.get('remote.storage.enable')?.trim().toLowerCase() === 'true')
+    throw new MqError(
+      'invalidParameter',
+      'remote.storage.enable=true needs the broker setting tieredStoreUrl',
+    )
 }

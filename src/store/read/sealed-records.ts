@@ -94,6 +94,18 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return first < end ? Math.max(this.entryFrom(queue, first)?.queueOffset ?? end, first) : end
   }
 
+  /** Passes over the remote records that cannot have a producer's time from `timeMs` on. Otherwise a search would download them all. */
+  async searchStart(queue: ConsumeQueue, timeMs: number): Promise<number> {
+    const remoteEnd = this.remoteEnd(queue)
+    const run = this.#segments
+      .runsOf(queue)
+      .find(({ aheadMs, bytes, lastStoredMs }) => bytes > 0 && lastStoredMs + aheadMs >= timeMs)
+    if (!run || run.from >= remoteEnd) return remoteEnd
+    const fromMs = timeMs - run.aheadMs
+    if (fromMs <= run.firstStoredMs) return run.from
+    return (await this.reads.firstStored(queue, (storedMs) => storedMs >= fromMs)) ?? run.from
+  }
+
   /** The stored record that covers an offset. */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
     const { records } = this.reads.blockSync(queue, queueOffset, queueOffset + 1)

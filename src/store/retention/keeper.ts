@@ -38,6 +38,11 @@ export interface Keeper {
    * @param isUrgent whether to try files that may have `undecided` records
    */
   heldFrom(isUrgent: boolean): Promise<number>
+  /**
+   * Saves what a start would otherwise read from the records before a log offset, which may leave for the bucket.
+   * @returns false if it must be called again after a checkpoint
+   */
+  saveStateBefore(end: number): Promise<boolean>
   /** Decides about a record that the rules keep. An `undecided` one holds its file. */
   fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided'
   /**

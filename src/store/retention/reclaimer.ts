@@ -136,6 +136,7 @@ export class Reclaimer {
     const { log } = this.#parts.store
     const isInLog = end > log.minOffset
     if (isInLog && end > (await keeper.heldFrom(true))) return 'held'
+    if (isInLog && this.#parts.store.tier && !(await this.#saveState(keeper, end))) return 'held'
     if (isInLog) await keeper.findDead(this.#shortage())
     const basis = await this.#basis(keeper, end, true)
     if (isInLog && basis.rules.hasProtected) {
@@ -314,6 +315,7 @@ export class Reclaimer {
     const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isNearlyFull) ?? end)
     if (end > store.confirmedEnd || !isCopied() || end > (await basis.keeper.heldFrom(isFilling)))
       return 'held'
+    if (store.tier && !(await this.#saveState(basis.keeper, end))) return 'held'
     if (end > checkpointer.neededFrom) await checkpointer.hurry()
     if (end > Math.min(checkpointer.neededFrom, log.durableEnd)) return 'held'
     try {
@@ -327,6 +329,14 @@ export class Reclaimer {
     }
     // a new replica may have begun to copy this file
     return isCopied() ? 'freed' : 'held'
+  }
+
+  /** The first checkpoint may only end the wait of an older state. */
+  async #saveState(keeper: Keeper, end: number, checkpoints = 2): Promise<boolean> {
+    if (await keeper.saveStateBefore(end)) return true
+    if (checkpoints === 0) return false
+    await this.#parts.checkpointer.hurry()
+    return this.#saveState(keeper, end, checkpoints - 1)
   }
 
   /** A sort that runs out of space would make other writes fail. So a nearly full disk reads the file twice. */

@@ -24,6 +24,8 @@ export interface WrittenRun extends QueueRange {
   readonly lastPosition: number
   readonly firstStoredMs: number
   readonly lastStoredMs: number
+  /** No time that a producer has set is further ahead of its store time. */
+  readonly aheadMs: number
   /** Belongs to the writer. */
   readonly note: string
   /** Its rows in the block table. */

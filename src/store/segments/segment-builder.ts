@@ -1,6 +1,9 @@
 import type { File } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
+import { BatchAt } from '../../protocol/batch/batch-layout.ts'
+import { recordBatchOf } from '../../protocol/batch/stored-batch.ts'
+import { int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import { writeFully } from './file-writes.ts'
@@ -86,6 +89,7 @@ export class SegmentBuilder {
       lastPosition: position,
       firstStoredMs: 0,
       lastStoredMs: 0,
+      aheadMs: 0,
       firstBlock: 0,
       endBlock: 0,
       blocks: [],
@@ -120,6 +124,7 @@ export class SegmentBuilder {
       run.firstPosition = Math.min(run.firstPosition, record.physicalOffset)
       run.lastPosition = Math.max(run.lastPosition, record.physicalOffset + record.count - 1)
       run.lastStoredMs = Math.max(run.lastStoredMs, record.storeTimestampMs)
+      run.aheadMs = Math.max(run.aheadMs, latestMsOf(record) - record.storeTimestampMs)
       this.#index(record, block)
     }
     run.end = record.queueOffset + record.count
@@ -219,4 +224,9 @@ function fencesOf(lookups: Float64Array): number[] | undefined {
     { length: FENCES },
     (_, fence) => lookups[fenceIndex(fence, FENCES, lookups.length)] as number,
   )
+}
+
+function latestMsOf(record: RecordScan): number {
+  const batch = record.isBatch && recordBatchOf(record)
+  return batch ? int64At(batch, BatchAt.MAX_TIME) : record.bornTimestampMs
 }

@@ -14,6 +14,8 @@ type RunRow = readonly [
   lastStoredMs: number,
   endBlock: number,
   note: string,
+  /** Since 0.10.0. */
+  aheadMs?: number,
 ]
 
 /** What a segment says about itself. */
@@ -52,6 +54,7 @@ export function directoryOf(
       ...times,
       run.endBlock,
       run.note,
+      run.aheadMs,
     ]
   })
   return { ...head, topics: [...topics.keys()], runs }
@@ -119,6 +122,7 @@ function runsIn({ runs, topics }: Directory, segment: Segment): Run[] {
     firstBlock: runs[index - 1]?.[9] ?? 0,
     endBlock: row[9],
     note: row[10],
+    aheadMs: row[11] ?? Number.MAX_SAFE_INTEGER,
     segment,
     index,
     isCut: false,

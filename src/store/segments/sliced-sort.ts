@@ -40,7 +40,7 @@ function mergeSome(merge: Merge): boolean {
   while (count < end && leftAt < left.length && rightAt < right.length) {
     const one = left[leftAt] as number
     const other = right[rightAt] as number
-    values[count++] = one < other ? one : other
+    values[count++] = Math.min(one, other)
     if (one <= other) leftAt++
     if (other <= one) rightAt++
   }

@@ -1,7 +1,7 @@
 import { type Bucket, BucketError, bodyOf } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
-import { type ManifestEntry } from '../../store/segments/manifest.ts'
+import type { ManifestEntry } from '../../store/segments/manifest.ts'
 import { unsealJson } from '../../store/segments/sealed-json.ts'
 import type { Directory } from '../../store/segments/segment-directory.ts'
 import { isSegmentName } from '../../store/segments/segment-files.ts'

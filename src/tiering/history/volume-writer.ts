@@ -96,6 +96,7 @@ export class VolumeWriter {
       end: (chain.at(-1) as Run).end,
       firstPosition: lowestOf(chain.map((run) => run.firstPosition)),
       lastPosition: highestOf(chain.map((run) => run.lastPosition)),
+      aheadMs: highestOf(chain.map((run) => run.aheadMs)),
       firstStoredMs: chain.find((run) => run.bytes > 0)?.firstStoredMs ?? 0,
       ...{ bytes, lastStoredMs, firstBlock, endBlock: this.#rowCount },
     })

@@ -10,14 +10,17 @@ export async function queueStartsOf({ sizes, store }: Broker): Promise<QueueStar
   const starts: QueueStart[] = []
   if (log.minOffset === 0) return starts
   const slices = new WorkSlices(clock)
+  const breathe = async (): Promise<void> => {
+    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    if (!store.isOpen) throw new MqError('shuttingDown', 'the store is closed')
+  }
   for (const topic of new Set([...(await queues.folders.listNames(slices)), ...queues.namesInMemory()])) {
-    for (const queueId of store.isOpen && queues.has(topic) ? sizes.queueIdsOf(topic) : []) {
-      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-      if (!store.isOpen) break
+    await breathe()
+    for (const queueId of queues.has(topic) ? sizes.queueIdsOf(topic) : []) {
       const start = orIfUnreadable(0, () => queues.existing(topic, queueId)?.logStart ?? 0)
       if (start > segments.sealedEnd({ topic, queueId })) starts.push([topic, queueId, start])
+      await breathe()
     }
   }
-  if (!store.isOpen) throw new MqError('shuttingDown', 'the store is closed')
   return starts
 }

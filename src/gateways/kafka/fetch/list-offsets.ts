@@ -14,7 +14,7 @@ import { absenceOf } from '../partitions.ts'
 import { epochAt, epochErrorOf } from './leader-epochs.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
 import { partitionView, permittedTopic, sideBySide, unreadableCode } from './readable.ts'
-import { searchStartOf, TimeIndex, type TimeSearch } from './time-index.ts'
+import { TimeIndex, type TimeSearch } from './time-index.ts'
 
 type Request = RequestOf<typeof ListOffsets>
 type Response = ResponseOf<typeof ListOffsets>
@@ -103,7 +103,7 @@ export class OffsetLister {
       const { end, queue } = view
       if (timestamp === Wanted.LATEST) return await listed(end)
       const sinceMs = timestamp === Wanted.MAX_TIMESTAMP ? await this.#recentMs(view, search) : timestamp
-      const index = this.#indexOf(topic, queue, await searchStartOf(broker, view, sinceMs))
+      const index = this.#indexOf(topic, queue, await broker.store.sealed.searchStart(queue, sinceMs))
       const found = await (timestamp === Wanted.MAX_TIMESTAMP
         ? index.latest(end, search)
         : index.firstSince(timestamp, end, search))

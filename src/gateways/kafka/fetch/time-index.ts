@@ -1,5 +1,4 @@
 import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
-import type { Broker } from '../../../broker/broker.ts'
 import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import type { OffsetRange } from '../../../broker/view/queue-source.ts'
 import type { QueueView } from '../../../broker/view/queue-view.ts'
@@ -14,9 +13,6 @@ import { timeOf } from '../records/record-time.ts'
 
 /** A block is complete when its messages have this size. A search reads about so much. */
 const BLOCK_BYTES = 2 * 1024 * 1024
-
-/** Kafka 4 refuses a record whose time is further ahead: the default of `message.timestamp.after.max.ms`. */
-const AHEAD_MS_MAX = 3_600_000
 
 /** A record that a search has found. */
 export interface TimedOffset {
@@ -208,13 +204,6 @@ export class TimeIndex {
     }
     return offset < 0 ? undefined : { offset, timestamp, isBatch }
   }
-}
-
-/** Leaves out the remote records that were stored long before a time. Otherwise a search would download all history. */
-export async function searchStartOf({ store }: Broker, view: QueueView, timeMs: number): Promise<number> {
-  const remoteEnd = store.sealed.remoteEnd(view.queue)
-  if (remoteEnd === 0 || timeMs <= AHEAD_MS_MAX) return 0
-  return Math.min(await view.offsetAt(timeMs - AHEAD_MS_MAX), remoteEnd)
 }
 
 const scan = new RecordScan()

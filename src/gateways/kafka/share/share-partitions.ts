@@ -1,7 +1,7 @@
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
 import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
-import { searchStartOf, TimeIndex } from '../fetch/time-index.ts'
+import { TimeIndex } from '../fetch/time-index.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { SharePartition } from './share-partition.ts'
@@ -71,7 +71,7 @@ export class SharePartitions {
       views.ranges,
       views.of(queue, 'topic', 'uncommitted'),
       policies.of(queue.topic),
-      await searchStartOf(this.#parts.broker, view, sinceMs),
+      await this.#parts.broker.store.sealed.searchStart(view.queue, sinceMs),
     )
     const search = { slices: new WorkSlices(host.clock, 4096), isWanted }
     return (await index.firstSince(sinceMs, end, search))?.offset ?? end

@@ -1,6 +1,11 @@
 import { MqError } from '../../../base/errors.ts'
 import { KAFKA_EFFECTS, kafkaNoteOf } from '../../../protocol/model/kafka-setting-effects.ts'
-import { checkedKafkaSetting, KAFKA_SETTINGS, kafkaRuleOf } from '../../../protocol/model/kafka-settings.ts'
+import {
+  checkedKafkaSetting,
+  checkWithoutBucket,
+  KAFKA_SETTINGS,
+  kafkaRuleOf,
+} from '../../../protocol/model/kafka-settings.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
@@ -72,6 +77,7 @@ export function checkFulfilled(
   next: ReadonlyMap<string, string>,
   before?: ReadonlyMap<string, string>,
 ): void {
+  if (!broker.store.isTiered) asInvalidConfig(() => checkWithoutBucket(next))
   const bytesMax = sizeCeilingOf(broker)
   const value = next.get('max.message.bytes')
   if (Number(value) > bytesMax && value !== before?.get('max.message.bytes'))

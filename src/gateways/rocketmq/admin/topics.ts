@@ -19,7 +19,7 @@ import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../protocol/model/attributes.ts'
 import { isClusterWide, SHARED_QUEUES, STATED, scopeOf } from '../../../protocol/model/change-scope.ts'
 import type { DataVersion } from '../../../protocol/model/data-version.ts'
-import { checkedKafkaSetting } from '../../../protocol/model/kafka-settings.ts'
+import { checkedKafkaSetting, checkWithoutBucket } from '../../../protocol/model/kafka-settings.ts'
 import { decodeQueueMapping, encodeMappedTopic } from '../../../protocol/model/queue-mapping.ts'
 import {
   readingTopicConfigList,
@@ -58,11 +58,15 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
       return changeResponse(broker, yield* admin.putting([topicOf(request)], scopeOf(request), stated))
     }),
     [RequestCode.UPDATE_AND_CREATE_TOPIC_LIST]: inSteps(broker, function* (request) {
-      const changes = yield* readingChanges(request.body, request.optionalText('namedSettings')?.split(','))
+      const changes = yield* readingChanges(
+        broker,
+        request.body,
+        request.optionalText('namedSettings')?.split(','),
+      )
       return changeResponse(broker, yield* admin.putting(changes, scopeOf(request)))
     }),
     [RequestCode.TERN_CHECK_TOPIC_LIST]: inSteps(broker, function* ({ body }) {
-      yield* admin.checking(yield* readingChanges(body))
+      yield* admin.checking(yield* readingChanges(broker, body))
       return {}
     }),
     [RequestCode.UPDATE_AND_CREATE_STATIC_TOPIC]: inSteps(broker, function* (request) {
@@ -219,9 +223,10 @@ function filterTypeOf(request: Request): TopicFilterType {
 }
 
 /** @throws MqError badBody, invalidParameter */
-function* readingChanges(body: Buffer, named?: readonly string[]): Steps<TopicChange[]> {
+function* readingChanges({ store }: Broker, body: Buffer, named?: readonly string[]): Steps<TopicChange[]> {
   return yield* mapInSteps(yield* readingTopicConfigList(body), ({ kafka, ...config }) => {
     if (!kafka) return config
+    if (!store.isTiered) checkWithoutBucket(kafka)
     return {
       ...config,
       named,
