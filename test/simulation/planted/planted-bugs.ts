@@ -10,6 +10,7 @@ export interface PlantedBug {
     | 'kafka'
     | 'spread'
     | 'grpc'
+    | 'tiering'
     | 'queues'
     | 'mqtt'
     | 'catalogue'
@@ -551,5 +552,45 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'cluster/topics/topic-sections.js',
     find: 'deletions.deleteTopicSafely(topic.name)',
     replace: 'undefined',
+  },
+  {
+    name: 'a sweep deletes needed objects',
+    part: 'tiering',
+    seed: 7,
+    file: 'tiering/upload/sweeper.js',
+    find: '!needed.has(key) && isOld',
+    replace: 'isOld',
+  },
+  {
+    name: 'a sweep deletes the members of a volume',
+    part: 'tiering',
+    seed: 6,
+    file: 'tiering/format/member-keys.js',
+    find: 'keys.add(member)',
+    replace: 'void member',
+  },
+  {
+    name: 'a copied store claims the bucket',
+    part: 'tiering',
+    seed: 17,
+    file: 'tiering/owner/verdict.js',
+    find: 'if (isCopy)',
+    replace: 'if (false)',
+  },
+  {
+    name: 'a reader skips a damaged object',
+    part: 'tiering',
+    seed: 46,
+    file: 'store/segments/remote-pieces.js',
+    find: '!loaded || !piece.hasCopy',
+    replace: 'false',
+  },
+  {
+    name: 'a promoted slave ignores the archive',
+    part: 'tiering',
+    seed: 4,
+    file: 'cluster/promotion/bucket-rest.js',
+    find: 'await tier.fetchRest(heardMs)',
+    replace: '0',
   },
 ]

@@ -9,7 +9,7 @@ import {
   type Published,
   type SnapshotBase,
 } from '#ternmq/tiering/format/tier-manifest.ts'
-import type { Stage } from './stage.ts'
+import { failRun, type Stage } from './stage.ts'
 
 /** Checks each change of the bucket (I57). Injected damage does not reach it. */
 export class BucketLedger {
@@ -21,7 +21,6 @@ export class BucketLedger {
   readonly #members: MemberKeys
   readonly #present = new Set<string>()
   #needed = new Set<string>()
-  /** Its rejection is unhandled, and so fails the run. */
   #checks = Promise.resolve()
 
   constructor(stage: Stage) {
@@ -45,7 +44,7 @@ export class BucketLedger {
   }
 
   written(key: string, content: Buffer): void {
-    this.#checks = this.#checks.then(async () => {
+    this.#check(async () => {
       assert(this.contentOf(key)?.equals(content) !== false, `I57: ${key} was overwritten`)
       this.#written.objects.set(key, content)
       this.#present.add(key)
@@ -55,13 +54,17 @@ export class BucketLedger {
   }
 
   deleted(key: string): void {
-    this.#checks = this.#checks.then(() => {
+    this.#check(() => {
       assert(
         !this.#needed.has(key),
         `I57: ${key} was deleted, but manifest ${this.last?.manifest.number} needs it`,
       )
       if (this.#present.delete(key) && key.includes('-segment-')) this.#stage.tally.add('swept segment')
     })
+  }
+
+  #check(check: () => Promise<void> | void): void {
+    this.#checks = this.#checks.then(check).catch(failRun)
   }
 
   async #published(number: number): Promise<void> {

@@ -20,6 +20,11 @@ export const BROKER_NAME = 'kept'
 export const INTERVAL_MS = 1000
 export const DELETE_DELAY_MS = 1000
 
+/** For places where the program would handle an exception. See `strictRun`. */
+export function failRun(error: unknown): void {
+  void Promise.reject(error)
+}
+
 export function oneOf<Item>(random: Random, items: readonly Item[]): Item | undefined {
   return items[below(random, items.length)]
 }

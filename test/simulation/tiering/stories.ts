@@ -4,6 +4,7 @@ import { MqError } from '#ternmq/base/errors.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { backupSettingsOf } from '#ternmq/server/cli/backup-settings.ts'
 import { bucketSettingsOf } from '#ternmq/server/config/tier-settings.ts'
+import type { Segment } from '#ternmq/store/segments/run.ts'
 import { restoreFromTier } from '#ternmq/tiering/tools/restore-tier.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { draw } from '../draw.ts'
@@ -110,17 +111,23 @@ async function emptyReplica(run: TieringRun): Promise<void> {
       stage.random,
       site.machines.filter((each) => each !== run.leader),
     ) ?? assert.fail()
-  const history = run.leader.system?.broker?.store.segments.all.filter(({ isRemote }) => isRemote) ?? []
+  const history = segmentsOf(run.leader).filter(({ isRemote }) => isRemote)
   // another replica may still have the records of a damaged object
   const runs = history.flatMap((segment) => (bucket.damaged.has(segment.object) ? [] : segment.runs))
   noteEvent(stage, runs.length > 0 ? 'empty replica with history' : 'empty replica', { on: machine.address })
   if (below(stage.random, 3) === 0) bucket.cutOff([machine], SWEEP_MS)
+  const logStart = run.leader.system?.broker?.store.log.minOffset ?? 0
+  let foldedFrom = Number.POSITIVE_INFINITY
   site.replace(machine)
   await run.until(() => {
-    for (const own of machine.system?.broker?.store.segments.local.flatMap((segment) => segment.runs) ?? [])
+    // a replica cannot adopt a volume that reaches into its log, so it copies the older part
+    const volumes = segmentsOf(site.leading).filter(({ logEnd, members }) => members && logEnd > logStart)
+    for (const { firstPosition } of volumes.flatMap((each) => each.runs))
+      foldedFrom = Math.min(foldedFrom, firstPosition)
+    const local = segmentsOf(machine).flatMap((each) => (each.isRemote ? [] : each.runs))
+    for (const own of local.filter(({ bytes, lastPosition }) => bytes > 0 && lastPosition < foldedFrom))
       assert(
-        own.bytes === 0 ||
-          !runs.some(({ lastPosition, topic }) => topic === own.topic && lastPosition === own.lastPosition),
+        !runs.some(({ lastPosition, topic }) => topic === own.topic && lastPosition === own.lastPosition),
         `I62: ${machine.address} has copied the history of ${own.topic} from ${own.from}`,
       )
     return site.problem
@@ -185,6 +192,10 @@ async function untilArchived(run: TieringRun): Promise<void> {
   await run.until(() =>
     run.bucket.ledger.last?.manifest.snapshot ? run.site.problem : 'there is no snapshot',
   )
+}
+
+function segmentsOf(machine: ServerMachine | undefined): readonly Segment[] {
+  return machine?.system?.broker?.store.segments.all ?? []
 }
 
 function spareOf(run: TieringRun): { site: RetentionSite; machine: ServerMachine } {

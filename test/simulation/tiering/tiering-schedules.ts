@@ -1,11 +1,13 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
+import { FAILURE } from '../kafka/kafka-schedule.ts'
 import { SimulationClock } from '../machine/simulation-clock.ts'
 import type { Notes, ScheduleKind } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
+import { watchedLog } from '../watched-log.ts'
 import { requestFaults } from './faulty-bucket.ts'
-import type { RunPlan } from './stage.ts'
+import { failRun, type RunPlan } from './stage.ts'
 import { stories } from './stories.ts'
 import { AIMS, faults } from './tiering-faults.ts'
 import { TieringRun } from './tiering-run.ts'
@@ -62,7 +64,11 @@ export const tieringSchedules: ScheduleKind = {
 async function runSchedule(seed: number, notes: Notes): Promise<void> {
   const random = new SeededRandom(`tiering ${seed}`)
   const clock = new SimulationClock(START_MS)
-  const log = timedLog(notes.log, clock)
+  const log = watchedLog(timedLog(notes.log, clock), {
+    failure: FAILURE,
+    tally: notes.tally,
+    failed: failRun,
+  })
   const network = new SimulatedNetwork(clock, random.fork('network'), { cutShare: 0 })
   const isLong = seed >= LONG_FROM
   const [shape, story] = REPLICATED[seed % (isLong ? 10 : CYCLE)] ?? [
