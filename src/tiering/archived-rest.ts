@@ -15,6 +15,8 @@ import { fileContent, type Objects, pieceContent } from './tools/object-contents
 const COMPARED_BYTES = 4096
 const STEP_BYTES = 1024 * 1024
 const WRITE_MS_MAX = 30_000
+/** Data from the master can be this old when it arrives. After a longer silence, the slave connects again. */
+const TRANSIT_MS_MAX = 20_000
 
 /** Gives a slave what only the archive of its lost master has, as that master would have. */
 export class ArchivedRest {
@@ -44,7 +46,7 @@ export class ArchivedRest {
     if (format) store.features.merge(FORMAT_FILE.decode(format).features)
     // the old master can then return as a slave
     if (epochs) EPOCHS_FILE.in(host.disk, store.settings.rootDir).replaceSync(EPOCHS_FILE.decode(epochs))
-    await this.#takeTables(heardMs < this.#snapshot.atMs)
+    await this.#takeTables(heardMs - TRANSIT_MS_MAX < this.#snapshot.atMs)
     await this.#takeLog()
   }
 

@@ -127,10 +127,7 @@ export class Promotion {
     try {
       const slaves = await this.#takeSlaves(former, isForced)
       const { host, store } = this.#parts
-      const heardMs = replication.hasReachedMaster
-        ? host.clock.nowMs() - replication.status().self.lagMs
-        : undefined
-      const notes = store.tier ? await fetchForPromotion(store.tier, heardMs, isForced) : []
+      const notes = store.tier ? await fetchForPromotion(store.tier, replication.heardMs, isForced) : []
       replication.takeCommits(
         await commitsAtSlaves({ requests: this.#requests, store, log: host.log }, slaves),
       )

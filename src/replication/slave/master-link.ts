@@ -46,6 +46,8 @@ interface Parts {
 export class MasterLink {
   /** Monotonic time of the last bytes from the master. */
   receivedMs: number
+  /** The same, but only bytes move it, and no pause of this slave. Undefined before the first. */
+  heardMs: number | undefined
   /** Monotonic time of the last report to the master; 0 before the first. */
   reportedMs = 0
   readonly #parts: Parts
@@ -88,6 +90,7 @@ export class MasterLink {
     connection.start({
       data: (chunk) => {
         this.receivedMs = clock.monoMs()
+        this.heardMs = this.receivedMs
         this.#receivedBytes += chunk.length
         this.#read(chunk)
         if (this.#isDiskBehind) this.#awaitDisk()
