@@ -593,4 +593,12 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'await tier.fetchRest(heardMs)',
     replace: '0',
   },
+  {
+    name: 'a promoted slave keeps tables that are older than the archive',
+    part: 'tiering',
+    seed: 1_000_064,
+    file: 'tiering/archived-rest.js',
+    find: 'heardMs - TRANSIT_MS_MAX',
+    replace: 'heardMs',
+  },
 ]

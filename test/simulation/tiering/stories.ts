@@ -145,6 +145,7 @@ async function failover(run: TieringRun): Promise<void> {
   master.configure({ brokerRole: 'ASYNC_MASTER' })
   await run.begin()
   await untilArchived(run)
+  const copiedMs = stage.clock.nowMs() - INTERVAL_MS
   for (const other of [slave, site.namesrv]) stage.network.partition(master.address, other.address)
   await run.advance(oneOf(stage.random, [0, 400, 1000, 4000]) ?? 0)
   await interrupt(run)
@@ -152,7 +153,9 @@ async function failover(run: TieringRun): Promise<void> {
   const { atMs, log } = bucket.ledger.last?.manifest.snapshot ?? assert.fail()
   const lags = (slave.system?.broker?.store.log.end ?? 0) < log.end
   stage.network.refuse(master.address, true)
-  for (const other of [slave, site.namesrv]) stage.network.reset(master.address, other.address)
+  // the slave's connection can stay open
+  for (const other of [slave, site.namesrv].slice(below(stage.random, 2)))
+    stage.network.reset(master.address, other.address)
   const { process, system } = master
   master.system = undefined
   let refusal: string | undefined
@@ -167,7 +170,8 @@ async function failover(run: TieringRun): Promise<void> {
     { refusal },
   )
   if (!site.leading) return replace(run, 'dead')
-  load.loseFrom(atMs)
+  // a slave with the whole archived log keeps its own tables
+  load.loseFrom(lags ? atMs : Math.min(atMs, copiedMs))
   await run.finish(load.start())
   await run.advance(SWEEP_MS)
   process.resume()

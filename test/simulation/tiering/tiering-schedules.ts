@@ -25,7 +25,7 @@ const REPLICATED: readonly Layout[] = [
   ['pair', 'failover'],
   ['group', 'replacement'],
 ]
-const CYCLE = 150
+const CYCLE = 300
 const LONE = ['plain', 'replacement', 'plain', 'stranger', 'plain', 'plain', 'plain'] as const
 /** It has no factor in common with the other two cycles, so each layout gets volumes. */
 const FOLD_CYCLE = 101
