@@ -35,6 +35,23 @@ describe('a store and its history', () => {
     assert.deepEqual([tier.status.role, tier.status.problem], ['owner', undefined])
   })
 
+  it('waits for an object that it has not adopted, and that is missing for a moment', async () => {
+    let tier = new TestTier()
+    const sent = await tier.send('a', 200)
+    await tier.offload()
+    const segment = tier.store.segments.runsOf({ topic: 'a', queueId: 0 })[0]?.segment
+    const content = tier.bucket.objects.get(`broker-a/${segment?.object}`)
+    assert.ok(segment && content)
+    loseFirstObject(tier)
+    await tier.done(tier.store.segments.commit({ dropSegments: [segment] }))
+    tier = await tier.restart()
+    await tier.clock.advance(15_000)
+    assert.match(tier.status.faults.join(), /is missing/)
+    tier.bucket.objects.set(`broker-a/${segment.object}`, content)
+    await tier.checkSwept()
+    assert.deepEqual([await tier.bodies('a'), tier.status.faults], [sent, []])
+  })
+
   it('has no gap if expired messages return with a longer retention', async () => {
     const retention = { tieredHours: 0.1 }
     let tier = new TestTier({ retention })

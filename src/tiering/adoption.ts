@@ -16,6 +16,8 @@ type Found = Awaited<ReturnType<typeof readDirectory>> & { readonly entry: Histo
 
 /** Makes the history of the bucket a part of this store. Its runs replace those that this store has sorted itself. */
 export class Adoption {
+  /** The objects of the history whose directory it could not read, and since when. */
+  unread: ReadonlyMap<string, number> = new Map()
   readonly #store: MessageStore
   readonly #bucket: Bucket
   /** Objects that this store has had. If it lacks one now, its records are dead. */
@@ -39,7 +41,7 @@ export class Adoption {
    */
   async apply({ history, manifest }: Published, sharedEnd: number): Promise<boolean> {
     if (history === this.#complete) return true
-    const { log } = this.#store
+    const { clock, log } = this.#store
     // a run would hide earlier records of its queue that are only in the log here
     const end = Math.min(log.files.isEmpty ? log.end : log.minOffset, sharedEnd)
     const due = history.filter(({ name }) => logEndOf(name) <= end)
@@ -55,7 +57,9 @@ export class Adoption {
     const objects = new Set(due.map(({ object }) => object))
     await this.#commit(found, { objects, isWhole, notes })
     const read = new Set(found.map(({ entry }) => entry))
-    for (const entry of unknown) if (!read.has(entry)) objects.delete(entry.object)
+    const unread = unknown.filter((entry) => !read.has(entry)).map(({ object }) => object)
+    this.unread = new Map(unread.map((object) => [object, this.unread.get(object) ?? clock.monoMs()]))
+    for (const object of unread) objects.delete(object)
     this.#taken = objects
     this.#complete = isWhole ? history : undefined
     if (fresh.some(({ object }) => objects.has(object))) this.#store.tierChanged()
@@ -69,7 +73,6 @@ export class Adoption {
         return { entry, ...(await readDirectory(this.#bucket, entry.object, entry)) }
       } catch (error) {
         if (!(error instanceof ObjectFault)) throw error
-        this.#store.tier?.noteRead(entry.object, entry.bytes, 'is missing, or has a damaged directory')
         return []
       }
     })

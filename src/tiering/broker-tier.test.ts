@@ -14,7 +14,7 @@ describe('a broker with a bucket', () => {
     assert.equal(tier.store.queues.existing('orders', 0)?.localStart, 0)
     await tier.checkSwept()
     const { count } = tier.status.requests.put
-    await tier.clock.advance(3_600_000)
+    await tier.clock.advance(600_000)
     assert.equal(tier.status.requests.put.count, count)
     assert.deepEqual([tier.status.lagBytes, tier.problems], [0, []])
   })

@@ -195,7 +195,9 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const { snapshot, storeId } = published?.manifest ?? {}
     if (!published || !snapshot || storeId !== tierState.claim?.storeId || archiveEndOf(published) <= end)
       return 0
-    await new ArchivedRest(this.#broker, this.#bucket, snapshot).fetch(heardMs)
+    await new ArchivedRest(this.#broker, this.#bucket, snapshot).fetch(heardMs).catch((cause) => {
+      throw new MqError('refused', `the archive is ahead of this store: ${messageOf(cause)}`, { cause })
+    })
     return store.log.end - end
   }
 
@@ -215,12 +217,9 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
       intervalMs: this.#parts.settings.intervalMs,
       historyBytes: history.reduce((sum, { bytes }) => sum + bytes, 0),
       archiveBytes: this.#own?.manifest.snapshot?.log.pieces.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,
-      faults: history.flatMap(({ object = '' }) => {
-        const fault = this.#publisher?.sweeper.lost.has(object)
-          ? 'is missing'
-          : this.#faults.get(object)?.fault
-        return fault === undefined ? [] : `${this.#bucket.url}/${object} ${fault}`
-      }),
+      faults: [...history.map(({ object = '' }) => object), ...this.#adoption.unread.keys()].flatMap(
+        (object) => this.#faultOf(object),
+      ),
       requests: this.#bucket.requests,
     }
   }
@@ -234,6 +233,24 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     } catch (error) {
       return messageOf(error)
     }
+  }
+
+  #faultOf(object: string): string[] {
+    const url = `${this.#bucket.url}/${object}`
+    if (this.#publisher?.sweeper.lost.has(object)) return [`${url} is missing`]
+    if (this.#adoption.unread.has(object)) return [`${url} is missing, or has a damaged directory`]
+    const known = this.#faults.get(object)
+    return known ? [`${url} ${known.fault}`] : []
+  }
+
+  /** An operator can put back an object that this store has not adopted. After some time, its own runs replace that. */
+  #awaitsObjects(): boolean {
+    const { clock, log } = this.#broker.host
+    const { unread } = this.#adoption
+    if ([...unread.values()].some((sinceMs) => clock.monoMs() - sinceMs < this.#parts.settings.deleteDelayMs))
+      return true
+    for (const object of unread.keys()) log.error({ object }, 'giving up a lost object of the bucket')
+    return false
   }
 
   #arm(delayMs: number): void {
@@ -299,7 +316,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     await publisher.confirm()
     await publisher.sweep()
     // until then, a new list would lack segments that other replicas rely on
-    const isCurrent = await this.#adopt(publisher.published)
+    const isCurrent = (await this.#adopt(publisher.published)) && !this.#awaitsObjects()
     const hasMore = isCurrent && (await publisher.publishHistory())
     await this.#adopt(publisher.published)
     if (hasMore) return 0

@@ -17,7 +17,7 @@ export async function fetchForPromotion(
     const bytes = await tier.fetchRest(heardMs)
     return bytes > 0 ? [`This slave got ${bytes} further bytes of messages from the bucket.`] : []
   } catch (cause) {
-    const problem = `may lack messages that the bucket has: ${messageOf(cause)}.`
+    const problem = `could not be completed from the bucket: ${messageOf(cause)}.`
     if (isForced) return [`This slave ${problem}`]
     throw new MqError('refused', `this slave ${problem} To promote it without them, add --force`, { cause })
   }

@@ -40,7 +40,7 @@ export interface Tier {
    * Continues the log and the tables of a slave from the archive.
    * @param heardMs wall clock time of the last data from its master. Default: that of the last message
    * @returns the new bytes of the log
-   * @throws MqError refused if the archive has more, but does not continue this log; busy
+   * @throws MqError refused if the archive is known to have more; else busy
    */
   fetchRest(heardMs?: number): Promise<number>
 }
