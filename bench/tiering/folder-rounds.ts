@@ -1,14 +1,15 @@
-// A round writes two files' worth through to a tier in a folder, and reads as many older messages from there.
+// A round writes one file's worth through to a tier in a folder, and reads as many older messages from there.
 import assert from 'node:assert/strict'
 import { pathToFileURL } from 'node:url'
 import { type TestEnd, testFolder } from '../../test/harness/test-end.ts'
 import { touchMemory } from '../measure/page-cache.ts'
 import { cpuS, ioCount, jitCpuS } from '../measure/process-stats.ts'
 import type { Bench } from '../parts/bench.ts'
-import { BODY_BYTES, GIB } from './loads.ts'
+import { BODY_BYTES, GIB, MIB } from './loads.ts'
 import { fileBytesOf, TieredBroker } from './tiered-broker.ts'
 
-const ROUND_FILES = 2
+const WARM_FILES = 2
+const READ_AHEAD_BYTES = 16 * MIB
 
 export interface FolderServer {
   readonly label: string
@@ -40,30 +41,34 @@ export async function ternmqOnFolder(
   }
 }
 
-/** The first round is the warm-up. */
 export async function measureRounds(
   bench: Bench,
   { label, pid, tiered }: FolderServer,
   load: FolderLoad,
 ): Promise<void> {
-  const roundBytes = ROUND_FILES * fileBytesOf(bench)
-  const count = Math.round(roundBytes / load.recordBytes)
+  const count = Math.round(fileBytesOf(bench) / load.recordBytes)
   const gib = (count * BODY_BYTES) / GIB
   const usedS = (): number => cpuS([pid]) - jitCpuS([pid])
-  // each round ends in the middle of a file, and no read reaches that file
-  const ahead = Math.round((1.5 * count) / ROUND_FILES)
-  await load.write(ahead)
-  for (let round = 0; round <= bench.runs; round++) {
-    touchMemory(bench.storeParent, 2 * roundBytes)
+  // each round ends in the middle of a file
+  const ahead = Math.round(count / 2)
+  // the size of a record is an estimate, and no read may reach that file
+  const readEnd = (files: number): number => files * count - Math.round(count / 4)
+  await load.write(ahead + WARM_FILES * count)
+  await tiered(ahead + WARM_FILES * count)
+  await load.read(0, readEnd(WARM_FILES))
+  for (let files = WARM_FILES + 1; files <= WARM_FILES + bench.runs; files++) {
+    touchMemory(bench.storeParent, 4 * fileBytesOf(bench))
     const beganS = usedS()
     await load.write(count)
-    await tiered(ahead + (round + 1) * count)
+    await tiered(ahead + files * count)
     const [writtenS, readBytes] = [usedS(), ioCount(pid, 'rchar')]
-    await load.read(round * count, (round + 1) * count)
+    await load.read(readEnd(files - 1), readEnd(files))
     const readS = usedS()
     // RocketMQ keeps its local log, but maps it, which this counter does not see
-    assert.ok(ioCount(pid, 'rchar') - readBytes > 0.9 * gib * GIB, `${label} has not read from its tier`)
-    if (round === 0) continue
+    assert.ok(
+      ioCount(pid, 'rchar') - readBytes > gib * GIB - READ_AHEAD_BYTES,
+      `${label} has not read from its tier`,
+    )
     bench.note(label, `${load.name}: write through to the folder, CPU s/GiB`, (writtenS - beganS) / gib)
     bench.note(label, `${load.name}: read from the folder, CPU s/GiB`, (readS - writtenS) / gib)
   }

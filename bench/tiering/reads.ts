@@ -7,7 +7,7 @@ import { delayingProxy } from './delaying-proxy.ts'
 import { MIB, type Pulled, pull, RECORD_BYTES, send, TOPIC } from './loads.ts'
 import { startBucket, TieredBroker } from './tiered-broker.ts'
 
-const FILES = 3
+const FILES = 2
 const RATE = 30_000
 const DELAY_MS = 50
 const DENSE = { topic: TOPIC, percent: 98.9 }

@@ -7,8 +7,8 @@ import { pause } from '../peer/interruption.ts'
 import { GIB, type Sends, STEADY_RATE } from './loads.ts'
 import { startBucket, TieredBroker } from './tiered-broker.ts'
 
-/** Length of the log after the warm-up, in files. So a file ends early in each window. */
-const WARM_FILES = 1.96
+/** Windows begin at this part of a log file, which therefore ends early in them. */
+const FILE_PART = 0.96
 /** Intervals after which an upload has followed for sure. */
 const INTERVALS = 1.25
 
@@ -30,10 +30,10 @@ export function measureFewQueues(bench: Bench): Promise<void> {
   const { note, runs } = bench
   const sends = { queues: 4 }
   return withServers(async (t) => {
-    const [tiered, plain] = await warmPair(t, bench, sends)
+    const [tiered, plain] = await warmPair(t, bench, sends, 1)
     for (let run = 1; run <= runs; run++) {
-      const own = await tieredWindow(tiered, run, sends)
-      const [other, idle] = await Promise.all([windowOf(plain, run, sends), idlePuts(tiered)])
+      const own = await tieredWindow(tiered, sends)
+      const [other, idle] = await Promise.all([windowOf(plain, sends), idlePuts(tiered)])
       noteCosts(bench, '4 queues', own, other)
       note('ternmq', '4 queues: send p99 without a tier, ms', other.p99Ms)
       note('ternmq', '4 queues: send p99, ms', own.p99Ms)
@@ -47,10 +47,10 @@ export function measureFewQueues(bench: Bench): Promise<void> {
 export function measureManyQueues(bench: Bench): Promise<void> {
   const sends = { topics: bench.scaled(500), queues: 100 }
   return withServers(async (t) => {
-    const [tiered, plain] = await warmPair(t, { ...bench, storeParent: '/dev/shm' }, sends)
+    const [tiered, plain] = await warmPair(t, { ...bench, storeParent: '/dev/shm' }, sends, 0)
     for (let run = 1; run <= bench.runs; run++) {
-      const own = tieredWindow(tiered, run, sends)
-      noteCosts(bench, '50,000 queues', ...(await Promise.all([own, windowOf(plain, run, sends, () => own)])))
+      const own = tieredWindow(tiered, sends)
+      noteCosts(bench, '50,000 queues', ...(await Promise.all([own, windowOf(plain, sends, () => own)])))
     }
   })
 }
@@ -65,18 +65,24 @@ function noteCosts({ note }: Bench, name: string, own: Window & Uploads, other: 
   note('ternmq', `${name}: added peak RSS, MiB`, own.rssMiB - other.rssMiB, 'at most 128')
 }
 
-async function warmPair(t: TestEnd, bench: Bench, sends: Sends): Promise<[TieredBroker, TieredBroker]> {
+/** @param files log files that the warm-up completes */
+async function warmPair(
+  t: TestEnd,
+  bench: Bench,
+  sends: Sends,
+  files: number,
+): Promise<[TieredBroker, TieredBroker]> {
   const tiered = await TieredBroker.start(t, bench, await startBucket(t))
   const plain = await TieredBroker.start(t, bench)
-  await Promise.all([tiered, plain].map((broker) => broker.fillTo(WARM_FILES, sends)))
-  await tiered.evict()
+  await Promise.all([tiered, plain].map((broker) => broker.fillTo(files + FILE_PART, sends)))
+  if (files > 0) await tiered.evict()
   await tiered.archived()
   return [tiered, plain]
 }
 
-async function tieredWindow(broker: TieredBroker, run: number, sends: Sends): Promise<Window & Uploads> {
+async function tieredWindow(broker: TieredBroker, sends: Sends): Promise<Window & Uploads> {
   const before = await uploadsOf(broker)
-  const window = await windowOf(broker, run, sends, async (sending) => {
+  const window = await windowOf(broker, sends, async (sending) => {
     await pause(INTERVALS * broker.intervalMs)
     await broker.evict()
     await sending
@@ -88,7 +94,7 @@ async function tieredWindow(broker: TieredBroker, run: number, sends: Sends): Pr
 
 async function windowOf(
   broker: TieredBroker,
-  run: number,
+
   sends: Sends,
   beside?: (sending: Promise<unknown>) => Promise<unknown>,
 ): Promise<Window> {
@@ -100,7 +106,11 @@ async function windowOf(
     rssMiB = Math.max(rssMiB, memoryMiB([pid], 'VmRSS'))
   }, 100)
   // with a small window, a pause of the broker would delay only a few sends
-  const sending = broker.fillTo(WARM_FILES + run, { ...sends, rate: STEADY_RATE, window: STEADY_RATE })
+  const sending = broker.fillTo(Math.round(logEnd / broker.fileBytes) + FILE_PART, {
+    ...sends,
+    rate: STEADY_RATE,
+    window: STEADY_RATE,
+  })
   const [{ latencyP99Us }] = await Promise.all([sending, beside?.(sending)]).finally(() =>
     clearInterval(sampler),
   )
