@@ -88,6 +88,7 @@ export const stages = [
       npm('kafka-shards-full', 'test:kafka -- --shards 2'),
       npm('kafka-replicas-full', 'test:kafka -- --shards 2 --replicas 3 --jobs 1'),
       npm('amqp-full', 'test:amqp'),
+      npm('tiering-full', 'test:tiering -- --full --kills 200'),
       npm('tiering-servers', 'test:tiering -- --servers minio,garage'),
       npm('cluster-full', 'test:faults -- cluster'),
       npm('deploy-full', 'test:deploy'),

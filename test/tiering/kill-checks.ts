@@ -1,0 +1,128 @@
+import assert from 'node:assert/strict'
+import { randomInt } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
+import { messageOf } from '#ternmq/base/errors.ts'
+import type { Verified } from '#ternmq/tiering/tools/verify.ts'
+import type { BrokerProcess } from '../harness/broker-process.ts'
+import { type Cluster, startCluster } from '../harness/cluster.ts'
+import { eventually, until } from '../harness/eventually.ts'
+import type { TestEnd } from '../harness/test-end.ts'
+import { KillLoad, TOPIC } from './kill-load.ts'
+import type { S3Server } from './s3-server.ts'
+import type { Scenarios, Sizes } from './scenarios.ts'
+import { replaceStore, type TierPlace, tierCommand, tierMetric } from './tier-probes.ts'
+
+/** Sorts, uploads, folds and sweeps happen all the time, so that kills hit them. */
+const SETTINGS = {
+  ...{ mappedFileSizeCommitLog: 512 * 1024, mappedFileSizeConsumeQueue: 20_000 },
+  ...{ maxHashSlotNum: 1000, maxIndexNum: 4000, fileReservedTime: 0 },
+  ...{ tieredStoreUploadIntervalMs: 100, tieredStoreDeleteDelayMs: 1000, tieredStoreIndexEntries: 40 },
+}
+const RAFT_PART = 1 / 4
+const REPLACEMENT_CYCLES = 8
+
+interface Scene {
+  readonly t: TestEnd
+  readonly cluster: Cluster
+  readonly place: TierPlace
+  readonly load: KillLoad
+}
+
+export function killChecks(server: S3Server, { kills }: Sizes): Scenarios {
+  if (kills === 0 || server.kind === 'garage') return {}
+  const inGroup = Math.ceil(kills * RAFT_PART)
+  return {
+    [`${kills - inGroup} kills of a lone broker, with replacements`]: (t) =>
+      checkKills(t, server, 'single', kills - inGroup),
+    [`${inGroup} kills in a Raft group, with two owners`]: (t) => checkKills(t, server, 'raft', inGroup),
+  }
+}
+
+async function checkKills(
+  t: TestEnd,
+  server: S3Server,
+  shape: 'single' | 'raft',
+  kills: number,
+): Promise<string> {
+  const place = { server, url: server.newUrl() }
+  const settings = { ...SETTINGS, tieredStoreUrl: place.url }
+  const cluster = await startCluster({ t, shape, settings, environment: server.environment })
+  const client = await cluster.client()
+  await client.admin.createTopic({ topic: TOPIC, queueCount: 4 })
+  const load = new KillLoad(client)
+  const scene = { t, cluster, place, load }
+  let cycle = 1
+  try {
+    await until(async () => (await tierMetric(await cluster.leader(), 'history_bytes')) > 0)
+    for (; cycle <= kills; cycle++) await (shape === 'raft' ? killInGroup : killLone)(scene, cycle)
+    await load.acknowledged()
+    await load.stop()
+    return await checkEnd(scene)
+  } catch (cause) {
+    await load.stop()
+    const logs = cluster.brokers.map(({ address, process }) => `${address}: ${process.tail}`)
+    throw new Error([`cycle ${cycle}: ${messageOf(cause)}`, ...logs].join('\n'), { cause })
+  }
+}
+
+/** Some lives are long enough for a sweep. */
+async function runForAWhile(load: KillLoad): Promise<void> {
+  await load.acknowledged()
+  await pause(randomInt(randomInt(5) === 0 ? 2500 : 500))
+}
+
+async function kill(broker: BrokerProcess): Promise<void> {
+  assert.ok(broker.isAlive, `${broker.address} has ended by itself`)
+  await broker.kill()
+}
+
+async function killLone({ cluster, load, place, t }: Scene, cycle: number): Promise<void> {
+  const broker = cluster.broker()
+  await runForAWhile(load)
+  await kill(broker)
+  if (cycle % REPLACEMENT_CYCLES === 0) load.forgetFrom((await replaceStore(t, place, broker)).missingAfterMs)
+  await broker.start()
+}
+
+/** In turns: kills the owner; lets it wake up beside its successor, and kills any member. */
+async function killInGroup({ cluster: { brokers }, load }: Scene, cycle: number): Promise<void> {
+  let victim = await ownerAmong(brokers)
+  await runForAWhile(load)
+  if (cycle % 2 === 0) {
+    victim.process.signal('SIGSTOP')
+    await ownerAmong(brokers.filter((broker) => broker !== victim))
+    await runForAWhile(load)
+    victim.process.signal('SIGCONT')
+    await runForAWhile(load)
+    victim = brokers[randomInt(brokers.length)] ?? victim
+  }
+  await kill(victim)
+  await victim.start()
+}
+
+function ownerAmong(brokers: readonly BrokerProcess[]): Promise<BrokerProcess> {
+  const find = async (): Promise<BrokerProcess | false> => {
+    for (const broker of brokers) if (await tierMetric(broker, 'is_owner')) return broker
+    return false
+  }
+  return eventually(find, { what: 'an owner of the bucket', everyMs: 100 })
+}
+
+/** Reads after the sweep, which must not have deleted a live object. */
+async function checkEnd({ cluster, load, place, t }: Scene): Promise<string> {
+  const leader = await cluster.settled()
+  const verify = async (...flags: string[]): Promise<Verified> =>
+    (await tierCommand<{ brokers: [Verified] }>(t, place, leader.dir, ['verify', ...flags])).brokers[0]
+  const checkSwept = async (): Promise<void> => {
+    assert.equal(await tierMetric(leader, 'upload_lag_bytes'), 0)
+    assert.equal((await verify()).unneededObjects, 0)
+  }
+  await eventually(checkSwept, { what: 'a bucket without orphans', everyMs: 1000 })
+  const { objects, problems } = await verify('--full')
+  assert.deepEqual(problems, [])
+  const before = await tierMetric(leader, 'transferred_bytes_total', 'get')
+  const count = await load.check(await cluster.client())
+  const bytes = (await tierMetric(leader, 'transferred_bytes_total', 'get')) - before
+  assert.ok(bytes > 0, 'no message came from the bucket')
+  return `${count} acknowledged messages, ${Math.round(bytes / 2 ** 20)} MiB of them from ${objects} objects`
+}
