@@ -124,7 +124,8 @@ async function windowOf(
 }
 
 async function idlePuts(broker: TieredBroker): Promise<number> {
-  await pause(INTERVALS * broker.intervalMs)
+  // periodic work can follow the last message, and its upload follows that
+  await pause(2 * INTERVALS * broker.intervalMs)
   const { puts } = await uploadsOf(broker)
   await pause(INTERVALS * broker.intervalMs)
   return (await uploadsOf(broker)).puts - puts
