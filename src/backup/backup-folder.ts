@@ -29,6 +29,15 @@ export interface BackupPlace {
 /** What an unfinished backup has: pieces by `SavedStore.dir`, and segments by that with `/segments`. */
 export type Unfinished = Readonly<Record<string, readonly (Piece | SegmentFile)[]>>
 
+interface Pruned {
+  /** Of the deleted backups. */
+  readonly numbers: number[]
+  /** What is free now. */
+  readonly bytes: number
+  /** Numbers of the kept backups whose manifest is damaged. */
+  readonly unreadable: number[]
+}
+
 /**
  * The folder with the backups of one store. Its files get their names when they are complete and
  * durable, and never change, so that copies of the folder are incremental too.
@@ -142,29 +151,31 @@ export class BackupFolder {
 
   /**
    * Deletes all but the newest backups, and then the files that none of these needs.
-   * @param unfinished a backup under way, whose files stay too
-   * @returns the numbers of the deleted backups, and the bytes that are free now
+   * No file is deleted while a kept manifest is unreadable, because the next read may succeed.
+   * @param own a backup under way, whose files stay too, or the manifest that was just written
    */
-  async prune(
-    keep: number,
-    unfinished?: Unfinished,
-  ): Promise<{ readonly numbers: number[]; readonly bytes: number }> {
+  async prune(keep: number, own: { unfinished?: Unfinished; newest?: Manifest }): Promise<Pruned> {
+    const { newest, unfinished } = own
     const { shelf } = this
     const numbers = this.numbers.slice(0, -keep)
     const isDone = !unfinished && shelf.sizeOf(UNFINISHED) !== undefined
     await shelf.delete([...numbers.map(manifestKeyOf), ...(isDone ? [UNFINISHED] : [])])
     const needed = new Set(Object.values(unfinished ?? {}).flatMap((pieces) => pieces.map(keyOf)))
-    for (const number of this.numbers) {
-      const manifest = await this.manifestOf(number)
-      for (const stored of manifest ? storedIn(manifest) : []) needed.add(keyOf(stored))
+    const unreadable: number[] = []
+    const kept = this.numbers
+    for (const number of kept) {
+      const manifest = newest && number === kept.at(-1) ? newest : await this.manifestOf(number)
+      if (manifest) for (const stored of storedIn(manifest)) needed.add(keyOf(stored))
+      else unreadable.push(number)
     }
+    if (unreadable.length > 0) return { numbers, bytes: 0, unreadable }
     const keys = [LOG, FILES].flatMap((dir) =>
       shelf.namesIn(dir).flatMap((name) => (/^(\d{20}-)?[0-9a-f]{64}$/.test(name) ? `${dir}/${name}` : [])),
     )
     const unneeded = [SCRATCH, ...keys].filter((key) => !needed.has(key) && shelf.sizeOf(key) !== undefined)
     const bytes = unneeded.reduce((sum, key) => sum + (shelf.sizeOf(key) ?? 0), 0)
     await shelf.delete(unneeded)
-    return { numbers, bytes }
+    return { numbers, bytes, unreadable }
   }
 }
 

@@ -50,6 +50,26 @@ describe('a backup in a bucket', () => {
     }
   })
 
+  it('deletes no content because of a bad read of a manifest', async (t) => {
+    const { broker, bucket, machine, place, problems, server } = await withBucket()
+    const get = bucket.get.bind(bucket)
+    const bad = t.mock.method(bucket, 'get', async (...args: Parameters<typeof get>) =>
+      args[0] === 'backups/00000001' ? Buffer.alloc(9) : get(...args),
+    )
+    assert.deepEqual((await machine.backup(place)).problems, [])
+    const unneeded = `saved/files/${'0'.repeat(64)}`
+    server.objects.set(unneeded, Buffer.alloc(1))
+    for (const name of ['second', 'third']) {
+      await sendSome(broker, name, 1)
+      assert.match((await machine.backup(place)).problems.join(), /00000001 is damaged/)
+    }
+    bad.mock.restore()
+    assert.deepEqual([await problems(), server.objects.has(unneeded)], [[], true])
+    server.objects.set('saved/backups/00000001', Buffer.alloc(9))
+    await machine.backup({ ...place, keep: 3 })
+    assert.deepEqual([await problems(), server.objects.has(unneeded)], [[], false])
+  })
+
   it('keeps others out, and deletes nothing after it has lost its lease', async () => {
     const { bucket, machine, place, problems, server } = await withBucket()
     const other = new BucketLease({ clock: machine.clock, random: new SeededRandom(99) }, bucket)

@@ -1,4 +1,5 @@
-import { type Bucket, BucketError, bodyOf } from '../base/bucket.ts'
+import type { Bucket } from '../base/bucket.ts'
+import { createOwn, requireConditions } from '../base/conditional-writes.ts'
 import { MqError } from '../base/errors.ts'
 import type { Host, Timer } from '../base/host.ts'
 import { LEASES } from './shelf.ts'
@@ -39,10 +40,7 @@ export class BucketLease {
         `another backup is writing to ${bucket.url}: wait until it has ended. If it was killed, its lease ends in ${Math.ceil(leftMs / 1000)} s`,
       )
     await this.renew()
-    if (!isSingleWriter && (await bucket.create(keyOf(this.#number), bodyOf(Buffer.from('0')))))
-      throw new BucketError(
-        `${bucket.url} ignores conditional writes (If-None-Match), so two backups could destroy each other. Use another server. If they never overlap, set tieredStoreSingleWriter=true`,
-      )
+    if (!isSingleWriter) await requireConditions(bucket, keyOf(this.#number), 'backup')
     this.#arm()
   }
 
@@ -73,9 +71,9 @@ export class BucketLease {
 
   async #write(untilMs: number): Promise<void> {
     const [bucket, number] = [this.#bucket, this.#number + 1]
-    const isOwn =
-      (await bucket.create(keyOf(number), bodyOf(Buffer.from(`${untilMs} ${this.#id}`)))) ||
-      (await bucket.get(keyOf(number)))?.includes(this.#id)
+    const content = Buffer.from(`${untilMs} ${this.#id}`)
+    // a failed renewal may have written another time
+    const isOwn = await createOwn(bucket, keyOf(number), content, (found) => found.includes(this.#id))
     const numbers = await this.#numbers()
     // the number may have been free only because a later holder has deleted it
     if (!isOwn || numbers.at(-1) !== number)

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { type Bucket, bodyOf } from '../base/bucket.ts'
+import { createOwn } from '../base/conditional-writes.ts'
 import { MqError } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
 import { sideBySide } from '../base/side-by-side.ts'
@@ -99,8 +100,7 @@ export class BucketShelf implements Shelf {
     const bucket = this.#bucket
     if (key.startsWith(MANIFESTS)) {
       await this.#lease.renew()
-      const isOwn = (await bucket.create(key, bodyOf(content))) || (await bucket.get(key))?.equals(content)
-      if (!isOwn)
+      if (!(await createOwn(bucket, key, content)))
         throw new MqError(
           'storeLocked',
           `another backup has just written ${this.place}/${key}: back up again`,

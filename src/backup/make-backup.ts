@@ -105,7 +105,9 @@ class BackupRun {
     const backups = await this.#checkedStores(previous)
     // a lower `keep` is how an operator makes room on a full disk. A damaged backup must not count
     const isOverfull = folder.numbers.length > keep && this.#problems.length === 0
-    const early = isOverfull ? await folder.prune(keep, this.#unfinished) : { numbers: [], bytes: 0 }
+    const early = isOverfull
+      ? await folder.prune(keep, { unfinished: this.#unfinished })
+      : { numbers: [], bytes: 0 }
     const stores = await this.#saveStores(backups, previous)
     for (const { problems } of backups.values()) pushAll(this.#problems, problems)
     const manifest: Manifest = {
@@ -119,7 +121,8 @@ class BackupRun {
       ...(!folder.shelf.takesSecrets && { leftOut: [...this.#leftOut] }),
     }
     const number = await folder.finish(manifest)
-    const late = await folder.prune(keep)
+    const late = await folder.prune(keep, { newest: manifest })
+    for (const each of late.unreadable) this.#noteUnreadable(each)
     const deleted = { numbers: [...early.numbers, ...late.numbers], bytes: early.bytes + late.bytes }
     const all = new Map(storedIn(manifest).map((stored) => [folder.pathOf(stored), stored]))
     const copiedBytes = bytesIn(
@@ -175,9 +178,14 @@ class BackupRun {
     for (const number of this.#folder.numbers.toReversed()) {
       const manifest = await this.#folder.manifestOf(number)
       if (manifest) return manifest
-      this.#problems.push(`${this.#folder.manifestPathOf(number)} is damaged: that backup cannot be restored`)
+      this.#noteUnreadable(number)
     }
     return undefined
+  }
+
+  #noteUnreadable(number: number): void {
+    const problem = `${this.#folder.manifestPathOf(number)} is damaged: that backup cannot be restored, and no space is freed while it is kept`
+    if (!this.#problems.includes(problem)) this.#problems.push(problem)
   }
 
   /**

@@ -3,15 +3,10 @@ import { backupOf, readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Disk, File, Host } from '../base/host.ts'
 import { sideBySide } from '../base/side-by-side.ts'
-import type { Steps } from '../base/steps.ts'
-import { Turn } from '../base/turn.ts'
 import { TwinnedFile } from '../base/twinned-file.ts'
-import { noteRestoredMarks } from '../broker/producers/restored-marks.ts'
 import { RESTORED_FILE } from '../broker/replication/log-takeover.ts'
-import { INVENTORY_FILE } from '../store/consume-queue/queue-inventory.ts'
+import { CLAIM_KEY, newClaimTable } from '../broker/tier/tier-state.ts'
 import { offsetName, writeAll } from '../store/files/file-sequence.ts'
-import { MessageStore } from '../store/message-store.ts'
-import { ABORT_FILE } from '../store/recovery/abort-file.ts'
 import { logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
 import { ManifestFile } from '../store/segments/manifest-file.ts'
 import { OfflineSegments } from '../store/segments/offline-segments.ts'
@@ -21,6 +16,7 @@ import type { BackupSettings } from './backup-settings.ts'
 import type { Job } from './job.ts'
 import { bytesIn } from './manifest.ts'
 import { type KeyedStore, type KeyOrder, withKeys } from './password-keys.ts'
+import { rebuildQueues } from './rebuild-queues.ts'
 import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 import {
   bulkOf,
@@ -34,9 +30,7 @@ import {
   type Take,
 } from './restore-source.ts'
 import { dropCatalogue, markRestored } from './saved-catalogue.ts'
-
-/** Steps of the rebuild between two looks at the signal. */
-const STEPS_PER_BREATH = 256
+import { readTable } from './saved-table.ts'
 
 const SMALL_FILE_BYTES = 16 * 1024 * 1024
 
@@ -61,14 +55,18 @@ export interface Restored {
   readonly warnings: readonly string[]
 }
 
-/** A broker deletes its oldest messages within seconds of its start if their disk is too full. */
+/** A broker without a bucket deletes its oldest messages within seconds of its start if their disk is too full. */
 function spaceWarnings({ disk }: Host, config: BackupSettings, { stores }: RestoreSource): string[] {
   const percent = (ratio: number): string => `${Math.round(ratio * 100)} %`
   for (const { dir } of stores.filter(({ log }) => log && log.files.length > 0)) {
     const settings = config.storeAt(dir)
     const { cleanForciblyRatio, isCleanForciblyEnabled } = settings.retention
     const space = logSpaceOf(disk, settings)
-    if (isCleanForciblyEnabled && usedRatioOf(space) > cleanForciblyRatio)
+    if (
+      isCleanForciblyEnabled &&
+      usedRatioOf(space) > cleanForciblyRatio &&
+      !readTable(disk, settings.rootDir, newClaimTable)?.get(CLAIM_KEY)
+    )
       return [
         `Warning: the disk of ${space.dir} is ${percent(usedRatioOf(space))} full. Above ${percent(cleanForciblyRatio)} (diskSpaceCleanForciblyRatio), ` +
           'the broker deletes the oldest messages. Free space before you start it.',
@@ -221,58 +219,12 @@ export class RestoreRun {
         })
       }),
     )
-    const records = await this.#rebuild(disk, settings, log)
+    this.#makeDir(disk, `${settings.rootDir}/ternmq`)
+    const records = await rebuildQueues({ ...this.#host, disk }, this.#job, settings, log)
     // retention counts from these times
     for (const { modifiedMs, start } of log.files)
       if (disk.statSync(pathOf(start))) this.#host.disk.setModifiedSync?.(pathOf(start), modifiedMs)
     return records + batchedMessages
-  }
-
-  /** Builds queues and key index as `ternmq store rebuild` does. That checks each record again. */
-  async #rebuild(disk: Disk, settings: StoreSettings, log: SourceLog): Promise<number> {
-    const host = { ...this.#host, disk }
-    const { rootDir } = settings
-    this.#makeDir(disk, `${rootDir}/ternmq`)
-    const deletions = log.deletedTopics.map(([topic, logEnd]) => `- ${topic} ${logEnd}\n`)
-    INVENTORY_FILE.in(disk, rootDir).replaceSync(Buffer.from(deletions.join('')))
-    const store = new MessageStore(host, new Turn(host.clock), {
-      ...{ ...settings, ...log.shape, index: log.shape.index, commitLogFileBytes: log.fileBytes },
-      ...{ isRebuild: true, acceptsHole: true, acceptsLostLog: false },
-      // only the broker deletes messages
-      retention: {
-        ...settings.retention,
-        fileReservedHours: Number.MAX_SAFE_INTEGER,
-        isCleanForciblyEnabled: false,
-      },
-    })
-    const saveMarks = noteRestoredMarks(disk, store)
-    const from = log.files[0]?.start ?? 0
-    this.#job.begin('building queues and key index', log.end - from)
-    const doneBytes = (): number => Math.max((store.index?.nextOffset ?? 0) - from, 0)
-    const { scannedRecords } = await this.#run(store.opening(), doneBytes)
-    try {
-      saveMarks()
-      const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
-      await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
-    } finally {
-      await store.close()
-    }
-    if (!ABORT_FILE.existsIn(disk, rootDir)) return scannedRecords
-    throw new MqError('storeUnreadable', `the queues of ${rootDir} could not be saved: check its disk`)
-  }
-
-  async #run<Result>(steps: Steps<Result | undefined>, doneBytes: () => number): Promise<Result> {
-    try {
-      for (let count = 1; ; count++) {
-        const next = steps.next()
-        if (next.done) return next.value as Result
-        if (count % STEPS_PER_BREATH !== 0) continue
-        this.#job.reach(doneBytes())
-        await this.#job.breathe()
-      }
-    } finally {
-      steps.return(undefined)
-    }
   }
 
   /** @returns false if the source lacks it */

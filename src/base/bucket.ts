@@ -23,7 +23,7 @@ export interface Bucket {
   list(prefix: string, after?: string): Promise<ListedObject[]>
   /** The names of the folders at the top. */
   folders(): Promise<string[]>
-  /** A missing object is no error. */
+  /** Deletes durably. A missing object is no error. */
   delete(key: string): Promise<void>
   /** Rejects the calls under way, and all later ones. */
   close(): void

@@ -1,12 +1,15 @@
 import { MqError } from './errors.ts'
 import type { Clock } from './host.ts'
 
-/** @throws MqError timeout if the work takes longer. The work is not cancelled */
-export function inTime<Value>(clock: Clock, work: Promise<Value>, limitMs: number): Promise<Value> {
+/** @throws `lateError` if the work takes longer. The work is not cancelled */
+export function inTime<Value>(
+  clock: Clock,
+  work: Promise<Value>,
+  limitMs: number,
+  lateError = (): Error => new MqError('timeout', `no response within ${limitMs} ms`),
+): Promise<Value> {
   return new Promise((resolve, reject) => {
-    const timer = clock.after(limitMs, () =>
-      reject(new MqError('timeout', `no response within ${limitMs} ms`)),
-    )
+    const timer = clock.after(limitMs, () => reject(lateError()))
     work.finally(() => timer.cancel()).then(resolve, reject)
   })
 }

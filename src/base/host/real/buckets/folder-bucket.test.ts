@@ -43,6 +43,18 @@ describe('A bucket in memory', () => {
 describe('A bucket in a folder', () => {
   for (const [name, check] of contract) it(name, async (t) => check((await setUp(t)).open))
 
+  it('syncs the folder of a deleted object', { skip: process.platform === 'win32' }, async (t) => {
+    const bucket = (await setUp(t)).open('b')
+    for (const key of ['dir/gone', 'dir/kept']) await bucket.put(key, body)
+    const synced: string[][] = []
+    const { open } = fs
+    t.mock.method(fs, 'open', async (path: string) =>
+      Object.assign(await open(path), { sync: async () => void synced.push(await fs.readdir(path)) }),
+    )
+    await bucket.delete('dir/gone')
+    assert.deepEqual(synced, [['kept']])
+  })
+
   it('fails without its folder or its mount, and creates nothing there', async (t) => {
     const { root, open } = await setUp(t)
     const [writer, reader] = [open('b'), open('b')]

@@ -107,7 +107,9 @@ export class FolderBucket implements Bucket {
   delete(key: string): Promise<void> {
     return this.#request('delete', () =>
       this.#write(async () => {
-        await unless(fs.unlink(this.#pathOf(key)), 'ENOENT', 'ENOTDIR')
+        const path = this.#pathOf(key)
+        await unless(fs.unlink(path), 'ENOENT', 'ENOTDIR')
+        await unless(syncFolder(dirname(path)), 'ENOENT', 'ENOTDIR')
         await this.#checkMount()
       }),
     )

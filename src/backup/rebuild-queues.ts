@@ -1,0 +1,69 @@
+import { MqError } from '../base/errors.ts'
+import type { Host } from '../base/host.ts'
+import type { Steps } from '../base/steps.ts'
+import { Turn } from '../base/turn.ts'
+import { noteRestoredMarks } from '../broker/producers/restored-marks.ts'
+import { INVENTORY_FILE } from '../store/consume-queue/queue-inventory.ts'
+import { MessageStore } from '../store/message-store.ts'
+import { ABORT_FILE } from '../store/recovery/abort-file.ts'
+import type { StoreSettings } from '../store/store-settings.ts'
+import type { Job } from './job.ts'
+import type { SourceLog } from './restore-source.ts'
+
+/** Steps of the rebuild between two looks at the signal. */
+const STEPS_PER_BREATH = 256
+
+/** Builds queues and key index as `ternmq store rebuild` does. That checks each record again. @returns the number of records */
+export async function rebuildQueues(
+  host: Host,
+  job: Job,
+  settings: StoreSettings,
+  log: SourceLog,
+): Promise<number> {
+  const { disk } = host
+  const { rootDir } = settings
+  const deletions = log.deletedTopics.map(([topic, logEnd]) => `- ${topic} ${logEnd}\n`)
+  INVENTORY_FILE.in(disk, rootDir).replaceSync(Buffer.from(deletions.join('')))
+  const store = new MessageStore(host, new Turn(host.clock), {
+    ...{ ...settings, ...log.shape, index: log.shape.index, commitLogFileBytes: log.fileBytes },
+    ...{ isRebuild: true, acceptsHole: true, acceptsLostLog: false },
+    // only the broker deletes messages
+    retention: {
+      ...settings.retention,
+      fileReservedHours: Number.MAX_SAFE_INTEGER,
+      isCleanForciblyEnabled: false,
+    },
+  })
+  const saveMarks = noteRestoredMarks(disk, store)
+  const from = log.files[0]?.start ?? 0
+  job.begin('building queues and key index', log.end - from)
+  const doneBytes = (): number => Math.max((store.index?.nextOffset ?? 0) - from, 0)
+  const { scannedRecords } = await runSteps(job, store.opening(), doneBytes)
+  try {
+    saveMarks()
+    const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
+    await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
+  } finally {
+    await store.close()
+  }
+  if (!ABORT_FILE.existsIn(disk, rootDir)) return scannedRecords
+  throw new MqError('storeUnreadable', `the queues of ${rootDir} could not be saved: check its disk`)
+}
+
+async function runSteps<Result>(
+  job: Job,
+  steps: Steps<Result | undefined>,
+  doneBytes: () => number,
+): Promise<Result> {
+  try {
+    for (let count = 1; ; count++) {
+      const next = steps.next()
+      if (next.done) return next.value as Result
+      if (count % STEPS_PER_BREATH !== 0) continue
+      job.reach(doneBytes())
+      await job.breathe()
+    }
+  } finally {
+    steps.return(undefined)
+  }
+}

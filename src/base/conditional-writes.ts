@@ -1,0 +1,32 @@
+import { type Bucket, BucketError, bodyOf } from './bucket.ts'
+
+/**
+ * Like `Bucket.create`, but also true if an earlier attempt has written the object.
+ * @param isOwn recognizes such an object. Default: it has this content
+ */
+export async function createOwn(
+  bucket: Bucket,
+  key: string,
+  content: Buffer,
+  isOwn = (found: Buffer): boolean => found.equals(content),
+): Promise<boolean> {
+  if (await bucket.create(key, bodyOf(content))) return true
+  const found = await bucket.get(key)
+  return found !== undefined && isOwn(found)
+}
+
+/**
+ * Tries to create an existing object again, with the text `0`.
+ * @throws BucketError if the server allows that
+ */
+export async function requireConditions(
+  bucket: Bucket,
+  key: string,
+  writer: 'backup' | 'broker',
+): Promise<void> {
+  if (await createOwn(bucket, key, Buffer.from('0')))
+    throw new BucketError(
+      `${bucket.url} ignores conditional writes (If-None-Match), so two ${writer}s could overwrite each other. ` +
+        `Use another server. If only one ${writer} can ever write there at a time, set tieredStoreSingleWriter=true`,
+    )
+}
