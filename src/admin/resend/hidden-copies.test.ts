@@ -2,14 +2,16 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { ClientError } from '../../client/client-error.ts'
+import { unsearchedRemark } from '../../protocol/body/unsearched.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import { encodeMessage } from '../../protocol/message/message-codec.ts'
+import { decodeMessage, encodeMessage } from '../../protocol/message/message-codec.ts'
 import type { Fields } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
 import type { VerbContext } from '../verb.ts'
 import { rescue } from './backlog-rescue.ts'
 import { lettersOf } from './redrive.ts'
+import { withSameKey } from './resend.ts'
 
 const HOST = { ip: '10.0.0.1', port: 1 }
 const END = 3
@@ -114,5 +116,22 @@ describe('a redrive', () => {
         assert.equal(messages.length, shown.length)
       assert.deepEqual([warnings.length, seen.committed], [Number(shown.length < END), 0])
     }
+  })
+})
+
+describe('the search for a copy in a bucket', () => {
+  it('continues where the budget has ended, and fails if it cannot', async () => {
+    const body = recordOf('t', 0)
+    const search = (untilMs: number) => {
+      const { cluster } = siteOf('t', []).context
+      const broker: typeof cluster.broker = async (address, code, fields) => {
+        if (Number(fields?.endTimestamp) > 5)
+          throw new ClientError('notFound', unsearchedRemark(untilMs, 'budget'))
+        return { ...(await cluster.broker(address, code, fields)), body }
+      }
+      return withSameKey({ broker }, decodeMessage(body, 0), { address: '', topic: 't' })
+    }
+    assert.equal((await search(5)).length, 1)
+    await assert.rejects(search(6), { message: /unknown whether t has a copy/, retriable: false })
   })
 })

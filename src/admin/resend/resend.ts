@@ -1,4 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
+import { unsearchedIn } from '../../protocol/body/unsearched.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { formerIdsOf } from '../../protocol/message/import-mark.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
@@ -75,26 +76,49 @@ export function isCopyOf({ properties }: MessageExt, message: MessageExt): boole
   return placesOf(message).includes(properties.get(COPIED_FROM) ?? '')
 }
 
-/** Messages of a topic with the same id. */
+/** Messages of a topic with the same id. @throws ClientError if a part of the bucket cannot be searched */
 export async function withSameKey(
-  cluster: Cluster,
+  cluster: Pick<Cluster, 'broker'>,
+  message: MessageExt,
+  place: SearchPlace,
+): Promise<MessageExt[]> {
+  let found: MessageExt[] = []
+  for (let endMs = Number.MAX_SAFE_INTEGER; ; ) {
+    const { messages, remark } = await searchUpTo(cluster, message, place, endMs)
+    const known = new Set(found.map(({ commitLogOffset }) => commitLogOffset))
+    found = [...messages.filter(({ commitLogOffset }) => !known.has(commitLogOffset)), ...found]
+    const gap = unsearchedIn(remark)
+    if (!gap) return found
+    if (gap.untilMs >= endMs)
+      throw new ClientError(
+        'notSupported',
+        `it is unknown whether ${place.topic} has a copy: too many segments in the bucket have the same time`,
+      )
+    endMs = gap.untilMs
+  }
+}
+
+async function searchUpTo(
+  cluster: Pick<Cluster, 'broker'>,
   message: MessageExt,
   { address, group, topic }: SearchPlace,
-): Promise<MessageExt[]> {
+  endMs: number,
+): Promise<{ messages: MessageExt[]; remark: string | undefined }> {
   const fields = {
     topic,
     consumerGroup: group,
     key: idOf(message),
     maxNum: 32,
     beginTimestamp: 0,
-    endTimestamp: Number.MAX_SAFE_INTEGER,
+    endTimestamp: endMs,
     _UNIQUE_KEY_QUERY: true,
   }
   try {
-    const { body } = await cluster.broker(address, RequestCode.QUERY_MESSAGE, fields)
-    return decodeMessages(body)
+    const { body, remark } = await cluster.broker(address, RequestCode.QUERY_MESSAGE, fields)
+    return { messages: decodeMessages(body), remark }
   } catch (error) {
-    if (error instanceof ClientError && error.code === 'notFound') return []
+    if (error instanceof ClientError && error.code === 'notFound')
+      return { messages: [], remark: error.message }
     throw error
   }
 }

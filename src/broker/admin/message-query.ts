@@ -46,7 +46,7 @@ interface KeyQuery {
   readonly isHidden?: (record: Buffer) => boolean
   /** Whether to find messages before the start of their queue too. Not for results that a client gets. */
   readonly includesDeleted?: boolean
-  /** See `querySegments`. Without it, a failure of the bucket fails the query. */
+  /** See `querySegments`. */
   readonly onIncomplete?: (untilMs: number, error?: unknown) => void
 }
 

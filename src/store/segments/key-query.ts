@@ -12,7 +12,7 @@ import { leavesOf } from './volume.ts'
 
 /** Segments in the bucket that are searched at a time. */
 const SEARCHES = 16
-/** Segments and blocks in the bucket that one query may read. */
+/** Segments and blocks in the bucket that one query of a client may read. */
 const BUDGET = 256
 
 interface SegmentHit extends IndexHit {
@@ -35,14 +35,15 @@ interface Candidate extends Period {
 
 /**
  * Like `IndexService.query`, for the records in segments.
- * @param onIncomplete called with the store time up to which the bucket may have further hits, and its error if it has failed
+ * @param onIncomplete called with the store time up to which the bucket may have further hits, and its error if it has failed.
+ *   Without it, the search has no budget: it is complete, or it fails
  */
 export async function querySegments(
   segments: Segments,
   query: IndexQuery,
   onIncomplete?: (untilMs: number, error?: unknown) => void,
 ): Promise<SegmentHit[]> {
-  const search = new KeyQuery(segments, query)
+  const search = new KeyQuery(segments, query, onIncomplete ? BUDGET : Number.POSITIVE_INFINITY)
   if (!(await search.run())) return querySegments(segments, query, onIncomplete)
   if (search.error && !onIncomplete) throw search.error
   if (search.unreadMs !== undefined) onIncomplete?.(search.unreadMs, search.error)
@@ -56,12 +57,13 @@ class KeyQuery {
   readonly #segments: Segments
   readonly #query: IndexQuery
   readonly #hash: number
-  #budget = BUDGET
+  #budget: number
 
-  constructor(segments: Segments, query: IndexQuery) {
+  constructor(segments: Segments, query: IndexQuery, budget: number) {
     const topicHash = topicKeyHash(query.topic)
     this.#segments = segments
     this.#query = query
+    this.#budget = budget
     this.#hash = indexHash(javaHashCode(query.key, query.isTag ? topicTagHash(topicHash) : topicHash))
   }
 
