@@ -34,13 +34,9 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return Math.min(end, queue.maxOffset)
   }
 
-  /** The run with the next record from an offset on, if only the bucket has it. */
+  /** See `SegmentReads.remoteRun`. */
   remoteRun(queue: ConsumeQueue, queueOffset: number): Run | undefined {
-    if (queueOffset >= queue.sealedEnd) return undefined
-    const runs = this.#segments.runsOf(queue)
-    let index = runIndexFrom(runs, queueOffset)
-    while (runs[index]?.bytes === 0) index++
-    return runs[index]?.segment.isRemote ? runs[index] : undefined
+    return queueOffset < queue.sealedEnd ? this.reads.remoteRun(queue, queueOffset) : undefined
   }
 
   /** No record from this offset on needs the bucket. */

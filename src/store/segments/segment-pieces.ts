@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
+import { inTime } from '../../base/in-time.ts'
 import { NotLoaded } from '../../base/not-loaded.ts'
 import { ATTEMPTS, DAMAGED, keyOf, type Piece, PieceCache } from './piece-cache.ts'
 import { type ObjectReader, RemotePieces } from './remote-pieces.ts'
@@ -109,15 +110,8 @@ export class SegmentPieces {
   }
 
   #loadInTime(piece: Piece): Promise<Buffer> {
-    return new Promise((resolve, reject) => {
-      const timer = this.#bucket?.clock.after(REMOTE_MS_MAX, () =>
-        reject(new MqError('busy', `the bucket has not responded for ${REMOTE_MS_MAX / 1000} s; try again`)),
-      )
-      this.remote
-        .load(piece)
-        .finally(() => timer?.cancel())
-        .then(resolve, reject)
-    })
+    const loading = this.remote.load(piece)
+    return this.#bucket ? inTime(this.#bucket.clock, loading, REMOTE_MS_MAX, lateError) : loading
   }
 
   async #load(piece: Piece): Promise<Buffer> {
@@ -152,4 +146,8 @@ export class SegmentPieces {
 
 function unlessDamaged(content: Buffer): Buffer | undefined {
   return content === DAMAGED ? undefined : content
+}
+
+function lateError(): MqError {
+  return new MqError('busy', `the bucket has not responded for ${REMOTE_MS_MAX / 1000} s; try again`)
 }

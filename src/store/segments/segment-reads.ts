@@ -56,10 +56,12 @@ export class SegmentReads {
     return this.#pieces.run(() => begin(this.#search))
   }
 
-  /** Whether the next record of a queue from this offset on may need the bucket. */
-  isRemote(queue: TopicQueue, offset: number): boolean {
+  /** The run with the next record from an offset on, if only the bucket has it. */
+  remoteRun(queue: TopicQueue, offset: number): Run | undefined {
     const runs = this.#parts.table.runsOf(queue)
-    return runs[runIndexFrom(runs, offset)]?.segment.isRemote ?? false
+    let index = runIndexFrom(runs, offset)
+    while (runs[index]?.bytes === 0) index++
+    return runs[index]?.segment.isRemote ? runs[index] : undefined
   }
 
   /** The records that overlap a range, block by block. They do not displace those of consumers from the cache. */
@@ -118,7 +120,7 @@ export class SegmentReads {
         ++count < LOAD_BLOCKS_MAX &&
         bytes < bytesMax &&
         offset - from < wanted.countMax &&
-        !this.isRemote(queue, offset)
+        !this.remoteRun(queue, offset)
       )
     } catch (error) {
       // the reader meets the error of a later block when it gets there

@@ -1,5 +1,5 @@
-import { pushAll } from '../../../base/lists.ts'
 import { whenLoaded } from '../../../base/not-loaded.ts'
+import { sideBySide } from '../../../base/side-by-side.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { queueEndAt } from '../../../broker/offsets/log-epochs.ts'
@@ -22,7 +22,7 @@ import {
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { absenceOf } from '../partitions.ts'
-import { permittedTopic, sideBySide, unreadableCode } from './readable.ts'
+import { permittedTopic, searchesOf, unreadableCode } from './readable.ts'
 
 const askedPartition = struct({
   partition: int32,
@@ -105,15 +105,10 @@ export function offsetForLeaderEpoch(parts: GatewayParts): AnyHandler {
       const topics: { topic: string; partitions: EpochEnd[] }[] = []
       for (const { partitions: asked, topic: name } of request.topics) {
         const topic = permittedTopic(parts, call, name, ['Sub', 'Get', 'List'])
-        const partitions: EpochEnd[] = []
-        for (const some of sideBySide(parts.broker, asked)) {
-          const ends = some.map(async (each) => ({
-            partition: each.partition,
-            ...(await endOf(parts, topic, each)),
-          }))
-          pushAll(partitions, await Promise.all(ends))
+        const partitions = await sideBySide(asked, searchesOf(parts.broker), async (each) => {
           if (slices.isDue()) await slices.pause()
-        }
+          return { partition: each.partition, ...(await endOf(parts, topic, each)) }
+        })
         topics.push({ topic: name, partitions })
         if (slices.isDue()) await slices.pause()
       }

@@ -1,6 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
-import { pushAll } from '../../../base/lists.ts'
 import { whenLoaded } from '../../../base/not-loaded.ts'
+import { sideBySide } from '../../../base/side-by-side.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
@@ -13,7 +13,7 @@ import type { KafkaTopic } from '../kafka-topic.ts'
 import { absenceOf } from '../partitions.ts'
 import { epochAt, epochErrorOf } from './leader-epochs.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
-import { partitionView, permittedTopic, sideBySide, unreadableCode } from './readable.ts'
+import { partitionView, permittedTopic, searchesOf, unreadableCode } from './readable.ts'
 import { TimeIndex, type TimeSearch } from './time-index.ts'
 
 type Request = RequestOf<typeof ListOffsets>
@@ -59,18 +59,19 @@ export class OffsetLister {
     const listed: { topic: string; partitions: Listed[] }[] = []
     for (const { partitions: wanted, topic: name } of topics) {
       const topic = permittedTopic(this.#parts, caller, name, ['Sub', 'Get', 'List'])
-      const partitions: Listed[] = []
-      const find = async (each: WantedPartition): Promise<Listed> => ({
-        partition: each.partition,
-        ...(typeof topic === 'number'
-          ? { errorCode: topic }
-          : await this.#find(topic, each, isolationLevel, search)),
-      })
-      for (const some of sideBySide(this.#parts.broker, wanted)) {
-        pushAll(partitions, await Promise.all(some.map(find)))
-        if (!search.isWanted()) throw new MqError('shuttingDown', 'the search was given up')
-        if (slices.isDue()) await slices.pause()
-      }
+      const partitions = await sideBySide(
+        wanted,
+        searchesOf(this.#parts.broker),
+        async (each): Promise<Listed> => {
+          const found =
+            typeof topic === 'number'
+              ? { errorCode: topic }
+              : await this.#find(topic, each, isolationLevel, search)
+          if (!search.isWanted()) throw new MqError('shuttingDown', 'the search was given up')
+          if (slices.isDue()) await slices.pause()
+          return { partition: each.partition, ...found }
+        },
+      )
       listed.push({ topic: name, partitions })
       if (slices.isDue()) await slices.pause()
     }

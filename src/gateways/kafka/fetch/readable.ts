@@ -61,8 +61,7 @@ export function unreadableCode({ log }: GatewayParts, topic: Topic, queueId: num
   return ErrorCode.KAFKA_STORAGE_ERROR
 }
 
-/** Groups the partitions of a request that are searched at a time. Only requests to a bucket gain by it. */
-export function* sideBySide<Item>({ store }: Broker, partitions: readonly Item[]): Generator<Item[]> {
-  const count = store.tier ? 16 : 1
-  for (let at = 0; at < partitions.length; at += count) yield partitions.slice(at, at + count)
+/** How many partitions of a request are searched at a time. Only requests to a bucket gain by it. */
+export function searchesOf({ store }: Broker): number {
+  return store.tier ? 16 : 1
 }
