@@ -104,8 +104,14 @@ export interface StoreTool {
   /**
    * Reads messages in the order of the log, starting at an offset of it, until `visit` returns
    * false.
+   * @param onRemote gets the topics with messages that only the bucket has
    */
-  dump(dir: string, from: number, visit: (message: MessageExt) => boolean): void
+  dump(
+    dir: string,
+    from: number,
+    visit: (message: MessageExt) => boolean,
+    onRemote?: (topics: ReadonlySet<string>) => void,
+  ): void
   /** Messages in `ternmq/cut`, or in the folder of `segmentsAside`. The store may be in use. */
   setAside(dir: string): Iterable<SetAsideMessage>
   /** The folder with the segments that `ternmq broker rebuild` has kept; undefined without them. */

@@ -47,21 +47,29 @@ export function inspectSorted(
         messages++
         visit(message)
       }
-    return { files: segments.all.length, hasRemote: segments.remoteCount > 0, messages, problems }
+    return { files: segments.all.length, hasRemote: segments.remote.length > 0, messages, problems }
   } finally {
     segments.close()
   }
 }
 
-/** See `OfflineSegments.messages`. */
+/**
+ * See `OfflineSegments.messages`.
+ * @param onRemote first gets the topics with messages that are left out, because only the bucket has them
+ */
 export function* sortedMessages(
   disk: Disk,
   place: StorePlace,
   from: number,
   end: number,
+  onRemote?: (topics: ReadonlySet<string>) => void,
 ): Generator<RecordScan> {
   const segments = new OfflineSegments(disk, place, { deletedTopics: deletedTopicsIn(disk, place.rootDir) })
   try {
+    const remote = segments.remote
+      .flatMap(({ runs }) => runs)
+      .filter(({ bytes, lastPosition }) => bytes > 0 && lastPosition >= from)
+    if (remote.length > 0) onRemote?.(new Set(remote.map(({ topic }) => topic)))
     yield* segments.messages(from, end)
   } finally {
     segments.close()

@@ -197,14 +197,19 @@ export class StoreInspector {
 
   /**
    * Calls `visit` for each message from a log offset on, also for sorted ones, until it returns false.
+   * @param onRemote see `sortedMessages`
    * @throws as `inspect`
    */
-  visit(from: number, visit: (record: RecordScan) => boolean): void {
+  visit(
+    from: number,
+    visit: (record: RecordScan) => boolean,
+    onRemote?: (topics: ReadonlySet<string>) => void,
+  ): void {
     checkStoreFormat({ disk: this.#disk }, this.#rootDir)
     const lock = this.#disk.lockSync(LOCK_FILE.pathIn(this.#rootDir))
     try {
       const files = this.#logFiles()
-      for (const sorted of sortedMessages(this.#disk, this.#place, from, files.firstOffset))
+      for (const sorted of sortedMessages(this.#disk, this.#place, from, files.firstOffset, onRemote))
         if (!visit(sorted)) return
       // the position can be that of a message in a batch
       const before = files.has(from)

@@ -1,3 +1,4 @@
+import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { hasKey } from '../dialects/message-content.ts'
 import { lineOf, messageRow } from '../messages/message-text.ts'
@@ -54,9 +55,9 @@ const dump = verb('store', 'dump', {
   positional: ['dir'],
   isLocal: true,
   opens: locationOf,
-  async run({ store, clock, dialects, signal, spelling, print }, input) {
+  async run({ store, clock, dialects, signal, spelling, print, warn }, input) {
     let shown = 0
-    store.dump(input.dir, input.from, (message) => {
+    const visit = (message: MessageExt): boolean => {
       const { topic, properties, commitLogOffset } = message
       const isWanted =
         (input.topic === undefined || input.topic === topic) &&
@@ -69,6 +70,10 @@ const dump = verb('store', 'dump', {
         shown++
       }
       return shown !== input.max && !signal.aborted
+    }
+    store.dump(input.dir, input.from, visit, (topics) => {
+      if (input.topic === undefined || topics.has(input.topic))
+        warn('messages that only the bucket has are left out: start the broker to read them')
     })
     return done('', { messages: shown })
   },

@@ -7,6 +7,7 @@ import { deleteBelow } from '../../store/files/delete-below.ts'
 import { filesIn } from '../../store/files/file-folders.ts'
 import { hasMessageFiles } from '../../store/message-files.ts'
 import { overwriteSync } from '../../store/segments/file-writes.ts'
+import { TestTier } from '../../tiering/test-kit/test-tier.ts'
 import { storeTool } from './store-commands.ts'
 
 const store = { commitLogFileBytes: 65536, consumeQueueFileBytes: 4000, index: undefined }
@@ -47,6 +48,18 @@ describe('the sorted messages of a stopped broker', () => {
       return true
     })
     assert.equal(bodies, 'bcdefg')
+  })
+
+  it('are reported by a dump if only the bucket has them', async () => {
+    const tier = new TestTier()
+    await tier.send('t', 1)
+    await tier.offload()
+    const { minOffset } = tier.store.log
+    await tier.done(tier.test.close())
+    const told: [number, boolean][] = []
+    for (const from of [0, minOffset])
+      storeTool(tier.test.host).dump('/store', from, Boolean, (topics) => told.push([from, topics.has('t')]))
+    assert.deepEqual(told, [[0, true]])
   })
 
   it('stay in a rebuild of lost queues', async () => {

@@ -61,8 +61,8 @@ export function storeTool(host: Host): StoreTool {
     createCertificate: (dir, hosts) =>
       privately(() => createTrialCertificate(host, withSlashes(resolve(dir)), hosts)),
     check: (dir) => inspectorOf(dir).inspect(),
-    dump: (dir, from, visit) =>
-      inspectorOf(dir).visit(from, ({ buffer, at }) => visit(decodeMessage(buffer, at))),
+    dump: (dir, from, visit, onRemote) =>
+      inspectorOf(dir).visit(from, ({ buffer, at }) => visit(decodeMessage(buffer, at)), onRemote),
     setAside: (dir) => {
       if (!disk.statSync(`${dir}/ternmq`)) inspectorOf(dir)
       return setAsideMessages({ disk, log: host.log }, dir)

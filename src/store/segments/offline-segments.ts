@@ -33,8 +33,8 @@ interface Options {
 export class OfflineSegments {
   /** Segments without an intact directory, with the error that a start would have. */
   readonly unreadable = new Map<string, string>()
-  /** Number of segments that only the bucket has. They are not in `all`. */
-  readonly remoteCount: number
+  /** The segments that only the bucket has. They are not in `all`. */
+  readonly remote: Segment[] = []
   readonly #damage = new SegmentDamage(SILENT_LOG, () => false)
   readonly #handles: HandlePool
   readonly #table: RunTable
@@ -50,7 +50,6 @@ export class OfflineSegments {
     this.#pieces = new SegmentPieces(folder)
     this.#search = new SegmentSearch(this.#table, this.#damage)
     const segments = entries.flatMap((entry) => this.#segmentOf(folder, entry))
-    this.remoteCount = entries.length - segments.length - this.unreadable.size
     this.#table.fill(segments, [])
   }
 
@@ -90,7 +89,9 @@ export class OfflineSegments {
     try {
       const segment = segmentOf(entry, folder.directoryOf(entry).directory, this.#table.isDeleted)
       // tools read only what this machine has
-      return folder.isRemote(entry) ? [] : [segment]
+      if (!folder.isRemote(entry)) return [segment]
+      this.remote.push(segment)
+      return []
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       this.unreadable.set(entry.name, error.message)

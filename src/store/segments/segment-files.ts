@@ -1,4 +1,5 @@
 import type { Disk } from '../../base/host.ts'
+import { highestOf } from '../../base/lists.ts'
 import type { Feature } from '../../base/release.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import { allLogDirs, type LogPlace, type StorePlace } from '../store-settings.ts'
@@ -63,4 +64,12 @@ export function segmentNamesIn(disk: Disk, place: StorePlace): Set<string> {
     disk.listSync(dir),
   )
   return new Set(names.filter(isSegmentName))
+}
+
+/** 0 without segments. */
+export function highestLogEndOf(segments: readonly { readonly name: string }[]): number {
+  return highestOf(
+    segments.map(({ name }) => logEndOf(name)),
+    0,
+  )
 }

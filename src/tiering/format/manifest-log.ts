@@ -1,4 +1,5 @@
-import { type Bucket, BucketError, bodyOf } from '../../base/bucket.ts'
+import { type Bucket, BucketError } from '../../base/bucket.ts'
+import { createOwn } from '../../base/conditional-writes.ts'
 import { MqError } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
@@ -25,6 +26,16 @@ export class ObjectFault extends BucketError {
     const finding = `${bucket.url}/${key} is ${content ? 'damaged' : 'missing'}`
     super(`${finding}. Run: ternmq tier verify`)
     this.finding = finding
+  }
+}
+
+/** Returns damage, and rejects with all other errors. */
+export async function orFault<Value>(read: Promise<Value>): Promise<Value | ObjectFault> {
+  try {
+    return await read
+  } catch (error) {
+    if (error instanceof ObjectFault) return error
+    throw error
   }
 }
 
@@ -85,10 +96,9 @@ export async function readDocument<Value>(bucket: Bucket, key: string): Promise<
  * @returns whether it is now the last one
  */
 export async function writeManifest(bucket: Bucket, manifest: TierManifest): Promise<boolean> {
-  const [key, content] = [manifestKeyOf(manifest.number), encodeDocument(manifest)]
-  const isOwn = (await bucket.create(key, bodyOf(content))) || (await bucket.get(key))?.equals(content)
+  const isOwn = await createOwn(bucket, manifestKeyOf(manifest.number), encodeDocument(manifest))
   // the number may have been free only because a later owner has deleted it
-  return isOwn === true && (await lastNumberIn(bucket, manifest.number)) <= manifest.number
+  return isOwn && (await lastNumberIn(bucket, manifest.number)) <= manifest.number
 }
 
 /** Reads the directory at the end of a segment. @throws BucketError */

@@ -7,7 +7,7 @@ import type { Run, Segment } from '../../store/segments/run.ts'
 import { type BlockRow, pageOf, ROW_VALUES, rowIn, tablesOf } from '../../store/segments/segment-format.ts'
 import { indexPieces } from '../../store/segments/segment-reads.ts'
 import { blockPiece } from '../../store/segments/segment-tables.ts'
-import { ObjectFault, readDirectory } from './manifest-log.ts'
+import { ObjectFault, orFault, readDirectory } from './manifest-log.ts'
 
 const CHUNK_BYTES = 8 * 1024 * 1024
 
@@ -39,10 +39,8 @@ export async function checkSegment(
         `${key} ${bytes === undefined ? 'is missing' : `has ${bytes} of ${entry.bytes} bytes`}. ${lost}`,
       ],
     }
-  const read = await readDirectory(bucket, key, entry).catch((error) => {
-    if (!(error instanceof ObjectFault)) throw error
-  })
-  if (!read) return { faults: [`${key} has a damaged directory. ${lost}`] }
+  const read = await orFault(readDirectory(bucket, key, entry))
+  if (read instanceof ObjectFault) return { faults: [`${key} has a damaged directory. ${lost}`] }
   const segment = segmentOf(entry, read.directory, () => false)
   const faults = isFull ? await contentFaults(parts, key, segment) : []
   for (const member of segment.members ?? []) {

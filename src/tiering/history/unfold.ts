@@ -37,13 +37,24 @@ export async function historyUpTo(
     ({ name, object }) => logEndOf(name) > end && object.includes('-volume-'),
   )) {
     const volume = segmentOf(entry, (await readDirectory(bucket, entry.object, entry)).directory, () => false)
-    const members = volume.members?.filter(({ name }) => logEndOf(name) <= end) ?? []
-    for (const { entries } of await sideBySide(members, READS, (member) =>
-      takeMember(bucket, volume, member),
-    ))
-      pushAll(kept, entries)
+    pushAll(kept, await membersOf(bucket, volume, end))
   }
   return kept
+}
+
+/** The entries of a volume's members up to a log offset. It does not read the volume's object. */
+export async function membersOf(
+  bucket: Bucket,
+  volume: Segment,
+  end = volume.logEnd,
+): Promise<HistoryEntry[]> {
+  const members = volume.members?.filter(({ name }) => logEndOf(name) <= end) ?? []
+  const taken = await sideBySide(
+    members,
+    READS,
+    async (member) => (await takeMember(bucket, volume, member)).entries,
+  )
+  return taken.flat()
 }
 
 /** @returns the entry of the member, if it has runs, and the other runs of the volume */

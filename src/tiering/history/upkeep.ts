@@ -1,13 +1,13 @@
 import type { Bucket } from '../../base/bucket.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { File, Logger } from '../../base/host.ts'
-import { highestOf } from '../../base/lists.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { Segment } from '../../store/segments/run.ts'
+import { highestLogEndOf } from '../../store/segments/segment-files.ts'
 import type { HistoryEntry } from '../format/tier-manifest.ts'
 import { planFold } from './fold-plan.ts'
 import { hasDeletedIn } from './history-entries.ts'
-import { unfold } from './unfold.ts'
+import { membersOf, unfold } from './unfold.ts'
 import { VolumeWriter } from './volume-writer.ts'
 
 /** Live share of a segment below which it is written again. */
@@ -22,6 +22,8 @@ interface Parts {
   readonly log: Logger
   readonly bucket: Bucket
   readonly settings: { readonly deleteDelayMs: number; readonly runsMax: number }
+  /** See `Sweeper.lost`. */
+  readonly isLost: (key: string | undefined) => boolean
   /** @returns its key */
   readonly uploadVolume: (file: File, bytes: number) => Promise<string>
 }
@@ -82,10 +84,14 @@ export class Upkeep {
   }
 
   #beginNext(): void {
-    const { settings, store } = this.#parts
+    const { bucket, isLost, settings, store } = this.#parts
     const [{ all }, volume] = [store.segments, this.#dueVolume]
     this.volumeKey = undefined
     this.#dueVolume = undefined
+    const lost = all.find(
+      (each) => each.members && each.isRemote && isLost(each.object) && !this.#rests(each),
+    )
+    if (lost) return void this.#run([lost], () => membersOf(bucket, lost))
     if (volume && volume.runs.length > 0) return void this.#run([volume], () => this.#unfold(volume))
     if (all === this.#planned) return
     const sound = all.filter(
@@ -118,7 +124,7 @@ export class Upkeep {
 
   #fold(old: readonly Segment[]): Promise<HistoryEntry[]> {
     const { store, uploadVolume } = this.#parts
-    return store.segments.remote.withDraft(highestOf(old.map(({ logEnd }) => logEnd)), async (draft) => {
+    return store.segments.remote.withDraft(highestLogEndOf(old), async (draft) => {
       const entry = await new VolumeWriter(store, draft).write(old)
       this.volumeKey = await uploadVolume(draft.file, entry.bytes)
       return [{ ...entry, object: this.volumeKey }]

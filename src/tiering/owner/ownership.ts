@@ -1,15 +1,14 @@
 import { crc32 } from 'node:zlib'
-import { type Bucket, bodyOf } from '../../base/bucket.ts'
+import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Random } from '../../base/host.ts'
-import { highestOf } from '../../base/lists.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { GroupClaim } from '../../broker/tier/tier-state.ts'
-import { logEndOf } from '../../store/segments/segment-files.ts'
-import { encodeDocument } from '../format/document.ts'
-import { ObjectFault, readDocument, writeManifest } from '../format/manifest-log.ts'
-import { objectKeyOf, type Published, type SnapshotBase, TIER_FORMAT } from '../format/tier-manifest.ts'
+import { highestLogEndOf } from '../../store/segments/segment-files.ts'
+import { ObjectFault, orFault, readDocument, writeManifest } from '../format/manifest-log.ts'
+import { type Published, type SnapshotBase, TIER_FORMAT } from '../format/tier-manifest.ts'
 import { historyUpTo } from '../history/unfold.ts'
+import { ObjectWriter } from '../upload/object-writer.ts'
 import { probeBucket } from './probe.ts'
 import { SavedSeat } from './seat.ts'
 import { archiveEndOf, judge, REFUSALS } from './verdict.ts'
@@ -112,10 +111,7 @@ export class Ownership {
       isCopy: this.#seat.isCopy,
       wasSlave: this.#seat.value.wasSlave && !this.#isOwner,
       isElected: this.#isElected,
-      remoteEnd: highestOf(
-        remote.map(({ logEnd }) => logEnd),
-        0,
-      ),
+      remoteEnd: highestLogEndOf(remote),
       hasTail: last && (await this.#hasTail(last)),
     })
     if (typeof verdict === 'number') return verdict
@@ -140,7 +136,7 @@ export class Ownership {
     last: Published | undefined,
     { seenNumber, storeId, validEnd }: { storeId: string; validEnd: number; seenNumber: number },
   ): Promise<Published> {
-    const { broker, bucket } = this.#parts
+    const { broker, bucket, random } = this.#parts
     const own = { format: TIER_FORMAT, brokerName: broker.settings.brokerName, storeId, owner: this.#id }
     if (!last) return { manifest: { ...own, number: 1, epoch: 1, formerIds: [], sortedEnd: 0 }, history: [] }
     if (last.manifest.number < seenNumber)
@@ -150,11 +146,10 @@ export class Ownership {
       )
     const epoch = last.manifest.epoch + 1
     const history = await historyUpTo(bucket, last.history, validEnd)
-    let historyKey = last.manifest.history
-    if (last.history.some(({ name }) => logEndOf(name) > validEnd)) {
-      historyKey = objectKeyOf(epoch, 'list', this.#newId())
-      await bucket.put(historyKey, bodyOf(encodeDocument(history)))
-    }
+    const historyKey =
+      highestLogEndOf(last.history) > validEnd
+        ? await new ObjectWriter(bucket, random, epoch).document(history)
+        : last.manifest.history
     const lostBytes = archiveEndOf(last) - validEnd
     if (lostBytes > 0)
       broker.host.log.warn({ lostBytes }, 'the bucket has the end of another log; replacing it with this one')
@@ -169,16 +164,11 @@ export class Ownership {
   }
 
   async #baseOf({ manifest: { snapshot } }: Published): Promise<SnapshotBase | undefined> {
-    try {
-      return snapshot && (await readDocument<SnapshotBase>(this.#parts.bucket, snapshot.base))
-    } catch (error) {
-      if (!(error instanceof ObjectFault)) throw error
-      this.#parts.broker.host.log.warn(
-        { error: error.message },
-        'the archive in the bucket is damaged; uploading it again',
-      )
-      return undefined
-    }
+    const { broker, bucket } = this.#parts
+    const base = snapshot && (await orFault(readDocument<SnapshotBase>(bucket, snapshot.base)))
+    if (!(base instanceof ObjectFault)) return base
+    broker.host.log.warn({ error: base.message }, 'the archive in the bucket is damaged; uploading it again')
+    return undefined
   }
 
   #set(claim: GroupClaim): void {

@@ -1,4 +1,5 @@
 import { type Bucket, BucketError, bodyOf } from '../../base/bucket.ts'
+import { requireConditions } from '../../base/conditional-writes.ts'
 import type { Random } from '../../base/host.ts'
 import { objectKeyOf } from '../format/tier-manifest.ts'
 
@@ -8,17 +9,14 @@ import { objectKeyOf } from '../format/tier-manifest.ts'
  * @throws BucketError
  */
 export async function probeBucket(bucket: Bucket, random: Random, isSingleWriter: boolean): Promise<void> {
-  const [first, second] = [random.bytes(8), random.bytes(9)]
-  const key = objectKeyOf(0, 'probe', first.toString('hex'))
-  await bucket.create(key, bodyOf(first))
-  const isReplaced = !isSingleWriter && (await bucket.create(key, bodyOf(second)))
-  const found = await bucket.get(key)
-  await bucket.delete(key)
-  if (isReplaced || found?.equals(second))
-    throw new BucketError(
-      `${bucket.url} ignores conditional writes (If-None-Match), so two brokers could overwrite each other. ` +
-        'Use another server. If only one broker can ever write there, set tieredStoreSingleWriter=true',
-    )
-  if (!found?.equals(first))
-    throw new BucketError(`${bucket.url} does not return an object that was just written`)
+  const content = random.bytes(8)
+  const key = objectKeyOf(0, 'probe', content.toString('hex'))
+  await bucket.create(key, bodyOf(content))
+  try {
+    if (!(await bucket.get(key))?.equals(content))
+      throw new BucketError(`${bucket.url} does not return an object that was just written`)
+    if (!isSingleWriter) await requireConditions(bucket, key, 'broker')
+  } finally {
+    await bucket.delete(key)
+  }
 }

@@ -1,6 +1,5 @@
-import { highestOf } from '../../base/lists.ts'
 import type { GroupClaim } from '../../broker/tier/tier-state.ts'
-import { logEndOf } from '../../store/segments/segment-files.ts'
+import { highestLogEndOf } from '../../store/segments/segment-files.ts'
 import type { Published } from '../format/tier-manifest.ts'
 
 /** A master or leader that wants to write to the bucket. */
@@ -45,7 +44,10 @@ export function judge(published: Published | undefined, claimant: Claimant): Ref
   if (isCopy) return 'copied'
   if (sharedEnd === undefined) return 'superseded'
   // a failover may lose the end of the archive, as it may lose that of the log
-  const neededEnd = Math.max(historyEndOf(published), wasSlave || isElected ? 0 : archiveEndOf(published))
+  const neededEnd = Math.max(
+    highestLogEndOf(published.history),
+    wasSlave || isElected ? 0 : archiveEndOf(published),
+  )
   return neededEnd > sharedEnd ? 'behind' : sharedEnd
 }
 
@@ -56,13 +58,6 @@ function sharedEndOf({ manifest }: Published, { claim, hasTail, wasSlave }: Clai
   // a slave can miss the last start of its master, and so can a snapshot
   const continues = claim.grant === manifest.storeId ? hasTail : wasSlave && hasTail !== false
   return continues ? claim.owners[0]?.until : undefined
-}
-
-function historyEndOf({ history }: Published): number {
-  return highestOf(
-    history.map(({ name }) => logEndOf(name)),
-    0,
-  )
 }
 
 /** 0 if the archive is not of the present log. */

@@ -1,18 +1,12 @@
-import { type Bucket, bodyOf } from '../../base/bucket.ts'
+import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Random } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
 import { SEAT_FILE } from '../../broker/tier/tier-state.ts'
-import { encodeDocument } from '../format/document.ts'
 import { writeManifest } from '../format/manifest-log.ts'
-import {
-  epochOf,
-  type HistoryEntry,
-  objectKeyOf,
-  type Published,
-  type TierManifest,
-} from '../format/tier-manifest.ts'
+import { epochOf, type HistoryEntry, type Published, type TierManifest } from '../format/tier-manifest.ts'
 import { SavedSeat } from '../owner/seat.ts'
+import { ObjectWriter } from '../upload/object-writer.ts'
 import { type Survey, sizesIn, surveyOf } from './survey.ts'
 
 const ATTEMPTS_MAX = 100
@@ -61,9 +55,7 @@ export async function withHistory(
   manifest: TierManifest,
   history: readonly HistoryEntry[],
 ): Promise<TierManifest> {
-  const key = objectKeyOf(manifest.epoch, 'list', random.bytes(8).toString('hex'))
-  await bucket.put(key, bodyOf(encodeDocument(history)))
-  return { ...manifest, history: key }
+  return { ...manifest, history: await new ObjectWriter(bucket, random, manifest.epoch).document(history) }
 }
 
 /** Lets the broker of a store claim the bucket. @param ids see `Seat` */

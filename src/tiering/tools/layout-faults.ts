@@ -1,3 +1,4 @@
+import { groupedBy } from '../../base/lists.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { QueueRange, Run, Segment } from '../../store/segments/run.ts'
 import type { ArchivedLog } from '../format/tier-manifest.ts'
@@ -27,4 +28,16 @@ export function overlapsIn(segments: readonly Segment[]): string[] {
 
 export function rangeText({ end, from, queueId, topic }: QueueRange): string {
   return `${topic}/${queueId} from offset ${from} to ${end - 1}`
+}
+
+/** The parts of ranges that no other one covers. Neighbours are joined. */
+export function rangesOutside(ranges: readonly QueueRange[], others: readonly QueueRange[]): QueueRange[] {
+  const queueOf = ({ queueId, topic }: QueueRange): string => `${topic}/${queueId}`
+  const byQueue = groupedBy(others, queueOf)
+  return [...groupedBy(ranges, queueOf)].flatMap(([queue, own]) => {
+    const { queueId, topic } = own[0] as QueueRange
+    const all = { from: 0, end: Number.MAX_SAFE_INTEGER }
+    const excluded = new RangeSet([...new RangeSet(own).outside(all), ...(byQueue.get(queue) ?? [])])
+    return excluded.outside(all).map((range) => ({ ...range, topic, queueId }))
+  })
 }

@@ -1,13 +1,15 @@
 import type { Job } from '../../backup/job.ts'
 import { isBelow } from '../../backup/manifest.ts'
+import { DOWNLOADS } from '../../backup/object-chunks.ts'
 import { presenceOf, type SourceFile, type SourceStore, type Take } from '../../backup/restore-source.ts'
 import { pathsOf } from '../../backup/segment-copies.ts'
 import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import { STATE_DIRS } from '../../base/file-catalogue.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
 import { isSegmentName } from '../../store/segments/segment-files.ts'
-import { ObjectFault, readDirectory, readDocument } from '../format/manifest-log.ts'
+import { ObjectFault, orFault, readDirectory, readDocument } from '../format/manifest-log.ts'
 import type {
   HistoryEntry,
   Published,
@@ -16,7 +18,7 @@ import type {
   TierManifest,
 } from '../format/tier-manifest.ts'
 import { fileContent, type Objects, objectContent, pieceContent } from './object-contents.ts'
-import { orFault, sizesIn } from './survey.ts'
+import { sizesIn } from './survey.ts'
 
 /** The snapshot of a manifest as the source of a restore. */
 export class SnapshotSource {
@@ -26,6 +28,7 @@ export class SnapshotSource {
   readonly #objects: Objects
   readonly #base: SnapshotBase
   readonly #history: readonly HistoryEntry[]
+  #orphans: Promise<string[]> | undefined
 
   private constructor(
     objects: Objects,
@@ -80,6 +83,18 @@ export class SnapshotSource {
     return this.#history.filter(({ name }) => !names.has(name)).map((entry) => this.#fileOf(entry))
   }
 
+  /** The segments that nothing readable names. Only a volume knows its members, so this can include replaced ones. */
+  async #findOrphans(): Promise<string[]> {
+    const { bucket, sizes } = this.#objects
+    const named = await sideBySide(this.#history, DOWNLOADS, async (entry) => {
+      if (!entry.object.includes('-volume-')) return [entry.object]
+      const read = await orFault(readDirectory(bucket, entry.object, entry))
+      return read instanceof ObjectFault ? [] : (read.directory.members ?? []).map(({ object }) => object)
+    })
+    const kept = new Set([...named.flat(), ...Object.values(this.#base.copies).map(({ key }) => key)])
+    return [...sizes.keys()].filter((key) => key.includes('-segment-') && !kept.has(key))
+  }
+
   #fileOf(entry: ManifestEntry): SourceFile {
     const { bucket, job, sizes } = this.#objects
     const { bytes, directoryBytes, name, object } = entry
@@ -99,7 +114,9 @@ export class SnapshotSource {
       await job.advance(directoryBytes)
       if (!(found instanceof ObjectFault)) return void take?.(found.sealed, 0)
       this.lost.add(object)
-      return found.finding
+      if (!object.includes('-volume-')) return found.finding
+      this.#orphans ??= this.#findOrphans()
+      return `${found.finding}. Without this index, a restore gives up these segments although they are in the bucket, and its broker deletes them: ${(await this.#orphans).join(', ') || 'none'}`
     }
     return { path, bytes: directoryBytes, presence: presenceOf(sizes.get(object), bytes), read }
   }

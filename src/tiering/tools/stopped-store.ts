@@ -4,17 +4,18 @@ import { tableIn } from '../../backup/saved-table.ts'
 import { openStateFiles } from '../../backup/state-files.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Disk } from '../../base/host.ts'
-import { highestOf } from '../../base/lists.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { CLAIM_KEY, endedAt, type GroupClaim, newClaimTable } from '../../broker/tier/tier-state.ts'
+import { deletedTopicsIn } from '../../store/consume-queue/queue-inventory.ts'
 import {
   EMPTY_MANIFEST,
   type ManifestEntry,
   type Manifest as SegmentList,
 } from '../../store/segments/manifest.ts'
 import { ManifestFile } from '../../store/segments/manifest-file.ts'
-import { manifestIn } from '../../store/segments/offline-segments.ts'
-import { logEndOf, segmentDirs } from '../../store/segments/segment-files.ts'
+import { manifestIn, OfflineSegments } from '../../store/segments/offline-segments.ts'
+import type { Run } from '../../store/segments/run.ts'
+import { highestLogEndOf, segmentDirs } from '../../store/segments/segment-files.ts'
 import { allLogDirs, type StoreSettings } from '../../store/store-settings.ts'
 import { SEEN_NOTE } from '../adoption.ts'
 import type { HistoryEntry, Published } from '../format/tier-manifest.ts'
@@ -52,10 +53,15 @@ export class StoppedStore {
   }
 
   get remoteEnd(): number {
-    return highestOf(
-      this.history.map(({ name }) => logEndOf(name)),
-      0,
-    )
+    return highestLogEndOf(this.history)
+  }
+
+  /** The runs with messages in these segments. */
+  runsOf(entries: readonly ManifestEntry[]): Run[] {
+    const deletedTopics = deletedTopicsIn(this.#disk, this.settings.rootDir)
+    const segments = new OfflineSegments(this.#disk, this.settings, { entries, deletedTopics })
+    segments.close()
+    return [...segments.all, ...segments.remote].flatMap(({ runs }) => runs).filter(({ bytes }) => bytes > 0)
   }
 
   hasFileOf({ bytes, name }: ManifestEntry): boolean {

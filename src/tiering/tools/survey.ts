@@ -2,6 +2,7 @@ import type { Bucket } from '../../base/bucket.ts'
 import {
   lastNumberIn,
   ObjectFault,
+  orFault,
   readHistory,
   readManifest,
   readPublished,
@@ -57,14 +58,4 @@ async function newestIntact(bucket: Bucket): Promise<Pick<Survey, 'history' | 'm
 /** Call it after the manifest is read. Then it has all objects of that one. */
 export async function sizesIn(bucket: Bucket): Promise<Sizes> {
   return new Map((await bucket.list(OBJECTS)).map(({ bytes, key }) => [key, bytes]))
-}
-
-/** Returns damage, and rejects with all other errors. */
-export async function orFault<Value>(read: Promise<Value>): Promise<Value | ObjectFault> {
-  try {
-    return await read
-  } catch (error) {
-    if (error instanceof ObjectFault) return error
-    throw error
-  }
 }

@@ -1,15 +1,20 @@
 import { bytesIn } from '../../backup/manifest.ts'
 import { DOWNLOADS } from '../../backup/object-chunks.ts'
+import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
-import { highestOf } from '../../base/lists.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
 import { sizeText } from '../../base/written/amounts.ts'
-import { logEndOf } from '../../store/segments/segment-files.ts'
+import { firstFew } from '../../base/written/first-few.ts'
+import { segmentOf } from '../../store/segments/manifest.ts'
+import { highestLogEndOf } from '../../store/segments/segment-files.ts'
+import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
 import { MemberKeys } from '../format/member-keys.ts'
 import { checkSegment } from '../format/segment-check.ts'
 import { type HistoryEntry, type Published, TIER_FORMAT } from '../format/tier-manifest.ts'
+import { historyUpTo } from '../history/unfold.ts'
 import { archiveEndOf } from '../owner/verdict.ts'
 import type { BrokerFolder } from './broker-folders.ts'
+import { rangesOutside, rangeText } from './layout-faults.ts'
 import type { StoppedStore } from './stopped-store.ts'
 import { sizesIn } from './survey.ts'
 
@@ -44,20 +49,48 @@ export async function planTakeOver(folder: BrokerFolder, store: StoppedStore): P
   if (fault !== undefined || !manifest || !history)
     return { fault, ...(await planRepair(folder, store, storeId)) }
   const published = { manifest, history }
-  return { published, fault, losses: lossesOf(published, store), local: [] }
+  const validEnd = store.validEndIn(published)
+  // the claim of the broker needs the same objects
+  const kept = await orFault(historyUpTo(bucket, history, validEnd))
+  if (kept instanceof ObjectFault)
+    return { fault: kept.finding, ...(await planRepair(folder, store, storeId)) }
+  const losses = [...lossesOf(published, validEnd), ...(await droppedFrom(store, bucket, kept))]
+  return { published, fault, losses, local: [] }
 }
 
-function lossesOf(published: Published, store: StoppedStore): string[] {
-  const validEnd = store.validEndIn(published)
+/** Names the messages that a store drops when it adopts a history. */
+async function droppedFrom(
+  store: StoppedStore,
+  bucket: Bucket,
+  history: readonly HistoryEntry[],
+): Promise<string[]> {
+  const own = store.runsOf(without(store.history, history))
+  if (own.length === 0) return []
+  const successors = await sideBySide(without(history, store.history), DOWNLOADS, async (entry) => {
+    const read = await orFault(readDirectory(bucket, entry.object, entry))
+    return read instanceof ObjectFault ? [] : segmentOf(entry, read.directory, () => false).named
+  })
+  const ranges = rangesOutside(own, successors.flat()).map(rangeText)
+  if (ranges.length === 0) return []
+  return [
+    `messages of this store that have since expired, or were deleted or moved in the bucket (${firstFew(ranges).join(', ')})`,
+  ]
+}
+
+function without(entries: readonly HistoryEntry[], others: readonly HistoryEntry[]): HistoryEntry[] {
+  const idOf = ({ object, parts, whole }: HistoryEntry): string => JSON.stringify([object, whole, parts])
+  const ids = new Set(others.map(idOf))
+  return entries.filter((entry) => !ids.has(idOf(entry)))
+}
+
+function lossesOf(published: Published, validEnd: number): string[] {
   const logBytes = archiveEndOf(published) - validEnd
-  const newer = published.history.filter(({ name }) => logEndOf(name) > validEnd)
+  const historyEnd = highestLogEndOf(published.history)
   return [
     ...(logBytes > 0
       ? [`up to ${sizeText(logBytes)} of messages after log offset ${validEnd}, with their tables`]
       : []),
-    ...(newer.length > 0
-      ? [`newer history, up to log offset ${highestOf(newer.map(({ name }) => logEndOf(name)))}`]
-      : []),
+    ...(historyEnd > validEnd ? [`newer history, up to log offset ${historyEnd}`] : []),
   ]
 }
 
@@ -89,7 +122,7 @@ async function planRepair(
   )
   const losses = [
     ...(last
-      ? lossesOf({ manifest: last, history: [] }, store)
+      ? lossesOf({ manifest: last, history: [] }, store.validEndIn({ manifest: last, history: [] }))
       : ['all else in this folder of the bucket, whose owner is unknown']),
     ...(unknown.length > 0
       ? [`objects that this store does not name, which can have newer history (${amountOf(unknown)})`]

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { shardsAt, TestMachine } from '../../backup/test-kit/test-backups.ts'
+import { configOf, shardsAt, TestMachine } from '../../backup/test-kit/test-backups.ts'
 import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { encodeDocument } from '../format/document.ts'
@@ -16,6 +16,28 @@ async function filled(tier = new TestTier()) {
   const bodies = [...old, ...(await tier.send('orders', 5))]
   await tier.clock.advance(20_000)
   return { tier, bodies }
+}
+
+/** `copy` is its store between the first two members. */
+async function withVolume() {
+  const tier = new TestTier({ tier: { runsMax: 0 }, store: { commitLogFileBytes: 8192 } })
+  const bodies: string[] = []
+  const copies = []
+  while (bodies.length < 300 && !tier.store.segments.all.some(({ members }) => members)) {
+    bodies.push(...(await tier.send('orders', 3, 2400)))
+    await tier.clock.advance(10_000)
+    copies.push({
+      disk: tier.disk.copy({ clock: tier.clock }),
+      end: tier.store.log.end,
+      bodies: [...bodies],
+    })
+  }
+  const [first, second] = tier.store.segments.all
+    .flatMap(({ members }) => members ?? [])
+    .map(({ name }) => Number.parseInt(name, 10))
+  const copy = copies.find(({ end }) => first && second && end >= first && end < second) ?? assert.fail()
+  const volume = tier.store.segments.all.find(({ members }) => members) ?? assert.fail()
+  return { tier, bodies, copy, volume }
 }
 
 async function checkOwner(tier: TestTier, bodies: readonly string[]) {
@@ -122,6 +144,12 @@ describe('tier restore', () => {
     }
   })
 
+  it('does not warn that a full disk deletes messages', async () => {
+    const { tier } = await filled()
+    const config = configOf('/store', { cleanForciblyRatio: 0 })
+    assert.deepEqual((await new TestTools(tier).restore({ config })).warnings, [])
+  })
+
   it('puts shards and members in their folders', () => {
     for (const [was, target, dir] of [
       ['/a', '/b', ''],
@@ -164,25 +192,23 @@ describe('tier take-over', () => {
   })
 
   it('keeps the old members of a volume that is newer than the store', async () => {
-    const tier = new TestTier({ tier: { runsMax: 0 }, store: { commitLogFileBytes: 8192 } })
-    const bodies: string[] = []
-    const copies = []
-    while (bodies.length < 300 && !tier.store.segments.all.some(({ members }) => members)) {
-      bodies.push(...(await tier.send('orders', 3, 2400)))
-      await tier.clock.advance(10_000)
-      copies.push({
-        disk: tier.disk.copy({ clock: tier.clock }),
-        end: tier.store.log.end,
-        bodies: [...bodies],
-      })
-    }
-    const [first, second] = tier.store.segments.all
-      .flatMap(({ members }) => members ?? [])
-      .map(({ name }) => Number.parseInt(name, 10))
-    const copy = copies.find(({ end }) => first && second && end >= first && end < second) ?? assert.fail()
+    const { copy, tier } = await withVolume()
     const tools = new TestTools(tier, copy.disk)
     await tools.takeOver({ acceptsLoss: true })
     await checkOwner(await tools.start(), copy.bodies)
+  })
+
+  it('names what the original has deleted since the copy', async () => {
+    const tier = new TestTier()
+    await tier.send('gone', 60)
+    const { bodies } = await filled(tier)
+    const tools = new TestTools(tier, tier.disk.copy({ clock: tier.clock }))
+    tier.broker.deletions.deleteTopic('gone')
+    await tier.offload()
+    await tier.checkSwept()
+    await assert.rejects(tools.takeOver(), /in the bucket \(gone\/0 from offset 0 to 59\)/)
+    await tools.takeOver({ acceptsLoss: true })
+    assert.deepEqual(await (await tools.start()).bodies('orders'), bodies)
   })
 
   const damages: Record<string, (key: string) => 'lost' | 'spoiled' | false> = {
@@ -214,6 +240,31 @@ describe('tier take-over', () => {
     await assert.rejects(tools.takeOver(), /has no manifest/)
     await tools.takeOver({ acceptsLoss: true })
     await checkOwner(await tools.start(), bodies)
+  })
+})
+
+describe('a lost volume', () => {
+  it('is replaced by its owner', async () => {
+    const { bodies, tier, volume } = await withVolume()
+    lose(tier, volume.object)
+    await tier.checkSwept()
+    const tools = new TestTools(tier)
+    assert.deepEqual((await tools.restore()).problems, [])
+    await checkOwner(await tools.start(), bodies)
+  })
+
+  it('makes a restore name its members, and a take-over use the list of an older store', async () => {
+    const { copy, tier, volume } = await withVolume()
+    await stop(tier)
+    lose(tier, volume.object)
+    const { problems } = await new TestTools(tier).restore({ acceptsDamage: true, isDryRun: true })
+    assert.deepEqual(
+      problems.join().match(/objects\/\d+-segment-\w+/g),
+      volume.members?.map(({ object }) => object).sort(),
+    )
+    const tools = new TestTools(tier, copy.disk)
+    assert.match((await tools.takeOver({ acceptsLoss: true }))[0]?.fault ?? '', /-volume-.* is missing/)
+    await checkOwner(await tools.start(), copy.bodies)
   })
 })
 

@@ -5,13 +5,13 @@ import { pushAll } from '../../base/lists.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
 import type { Segment } from '../../store/segments/run.ts'
-import { ObjectFault, readDocument } from '../format/manifest-log.ts'
+import { ObjectFault, orFault, readDocument } from '../format/manifest-log.ts'
 import { checkSegment } from '../format/segment-check.ts'
 import { keysOf, type Published, type Snapshot, type SnapshotBase } from '../format/tier-manifest.ts'
 import { type BrokerFolder, findFolders, type OpenFolder } from './broker-folders.ts'
 import { archiveGapsIn, overlapsIn } from './layout-faults.ts'
 import { fileContent, type Objects, pieceContent } from './object-contents.ts'
-import { orFault, sizesIn, surveyOf } from './survey.ts'
+import { sizesIn, surveyOf } from './survey.ts'
 
 /** How often a check begins again because the owner has deleted what it was about to read. */
 const ATTEMPTS_MAX = 5

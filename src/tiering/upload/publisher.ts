@@ -61,6 +61,7 @@ export class Publisher {
       bucket,
       settings,
       log: host.log,
+      isLost: (key) => this.sweeper.lost.has(key),
       uploadVolume: async (file, bytes) =>
         (await writer.parts('volume', [{ bytes, read: (target, at) => file.read(target, at) }])).key,
     })
