@@ -421,7 +421,10 @@ export class MessageStore extends StoreParts {
   /** Time for which a topic without a setting keeps its messages. */
   get keptMs(): number {
     const { retention } = this.settings
-    return Math.max(reservedMsOf(retention), this.isTiered ? (retention.tieredHours ?? 0) * 3_600_000 : 0)
+    return Math.max(
+      reservedMsOf(retention),
+      this.tier || this.isTiered ? (retention.tieredHours ?? 0) * 3_600_000 : 0,
+    )
   }
 
   /** Called when `tier` has new history, or a new refusal. */

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
+import { writeStoreFormat } from '../store/store-format.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 const hasText = ({ bucket }: TestTier, text: string) =>
@@ -57,6 +59,23 @@ describe('a broker with a bucket', () => {
       [tier.store.refusal, tier.store.queues.existing('orders', 0)?.localStart],
       [undefined, 0],
     )
+  })
+
+  it('deletes nothing while it waits for its feature level', async () => {
+    const first = new TestTier()
+    await first.done(first.test.close())
+    const disk = new FaultyDisk({ clock: first.clock })
+    disk.mkdirSync('/store/ternmq')
+    writeStoreFormat(disk, '/store', { level: 8, levelMin: 1, format: 1, used: [] })
+    first.bucket.objects.clear()
+    const tier = first.beside(disk)
+    const sent = await tier.send('orders', 200)
+    await tier.clock.advance(20_000)
+    assert.equal(await tier.done(tier.store.deleteExpired()), 0)
+    assert.match(tier.status.problem ?? '', /ternmq cluster upgrade/)
+    tier.store.features.upgrade(9)
+    await tier.offload()
+    assert.deepEqual([await tier.bodies('orders'), tier.store.segments.bytes], [sent, 0])
   })
 
   it('lets neither an empty store nor an older copy write', async () => {

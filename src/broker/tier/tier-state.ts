@@ -50,7 +50,7 @@ export function newClaimTable(): KeyedTable<GroupClaim> {
   return new KeyedTable<GroupClaim>({
     fileName: 'tierClaim.json',
     about: 'id of the store in the bucket, and its last owners',
-    journalKind: 'B',
+    journalKind: 'N',
     syncsAtOnce: true,
     requires: TIERED,
     codec: jsonEntries<GroupClaim>({

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { SPANNING_LEVEL } from '../../protocol/catalogue/cluster.ts'
 import { CATALOGUE_NAMESPACE, type CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import type { Participant } from './participant.ts'
 import { type Answer, type Survey, statusesIn, survey } from './survey.ts'
@@ -115,8 +116,9 @@ export class Newcomer {
       this.#rivalSeenMs ??= nowMs
       if (rival < own.group || nowMs < this.#rivalSeenMs + RIVAL_MS) throw waiting(`${rival} may found it`)
     }
+    // later levels do not change the catalogue, so they must not exclude older programs from it
     const { level, tableLevel = level } = broker.store.features.state
-    await this.#own.found(tableLevel)
+    await this.#own.found(Math.min(tableLevel, SPANNING_LEVEL))
     return undefined
   }
 }

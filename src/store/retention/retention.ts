@@ -113,9 +113,10 @@ export class Retention {
   get advice(): string {
     if (this.#isFileTooLarge) return `. ${LARGE_FILE_TEXT}`
     const { keeper, tier } = this.#parts.store
-    if (tier?.isOn && tier.problem) return `. Its messages cannot be uploaded: ${tier.problem}`
+    if (tier?.problem) return `. Its messages cannot be uploaded: ${tier.problem}`
+    const waiting = tier ? '. Uploads to the bucket free space: see ternmq doctor' : ''
     const names = keeper?.hasRules ? keeper.largestTopics : ''
-    return names && `. The largest topics are ${names}: lower their retention, or add space`
+    return waiting + (names && `. The largest topics are ${names}: lower their retention, or add space`)
   }
 
   start(): void {
@@ -293,7 +294,7 @@ export class Retention {
     const { checkpointer, recordAges } = this.#parts
     const { clock } = this.#host
     const { files } = this.#log
-    const { retention } = this.#settings
+    const retention = this.#expirySettings()
     const { hour } = clock.localTime(clock.nowMs())
     const neededFrom = Math.max(checkpointer.neededFrom, files.firstOffset)
     const { agesMs, sorted, starts } = this.#unexpired()
@@ -331,6 +332,14 @@ export class Retention {
     } finally {
       this.#warnAboutUnexpired(dir, losses)
     }
+  }
+
+  /** Until the feature level allows a bucket that is set, the log must keep what the bucket would. */
+  #expirySettings(): RetentionSettings {
+    const { retention } = this.#settings
+    if (this.#parts.store.tier?.isOn !== false) return retention
+    const fileReservedHours = Math.max(retention.fileReservedHours, retention.tieredHours ?? 0)
+    return { ...retention, fileReservedHours, isCleanForciblyEnabled: false }
   }
 
   /** @returns undefined if the file must stay */
