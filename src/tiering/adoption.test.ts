@@ -71,6 +71,22 @@ describe('a store and its history', () => {
     assert.deepEqual(await (await tier.restart()).bodies('a'), sent)
   })
 
+  it('uploads a segment that also has runs which must stay', async () => {
+    const tier = new TestTier()
+    tier.setOutage(true)
+    await tier.send('big', 400)
+    await tier.clock.advance(20_000)
+    const sent = [await tier.send('a', 3), await tier.send('b', 3)]
+    await tier.offload()
+    const segmentOf = (topic: string) => tier.store.segments.runsOf({ topic, queueId: 0 })[0]?.segment
+    assert.equal(segmentOf('a'), segmentOf('b'))
+    tier.topic('b', { 'cleanup.policy': 'compact', 'min.compaction.lag.ms': '3600000' })
+    tier.setOutage(false)
+    await tier.clock.advance(40_000)
+    assert.deepEqual([segmentOf('a')?.isRemote, segmentOf('b')?.isRemote], [true, false])
+    assert.deepEqual([await tier.bodies('a'), await tier.bodies('b')], sent)
+  })
+
   it('frees an expired log file without room to sort it', async () => {
     const tier = new TestTier({
       retention: { fileReservedHours: 0.02, tieredHours: 0.02 },

@@ -52,7 +52,7 @@ export async function runTierCommand(
     )
   }
   const onFenced = (name: string): void =>
-    notify(`the old ${name} has lost the bucket. If this restore stops, run it again`)
+    notify(`the old ${name} can no longer write to the bucket. If this restore stops, run it again`)
   const order = { ...command, ...common, brokerNames, onFenced }
   const outcome = tierRestoreOutcome(host.clock, order, await restoreFromTier(host, job, order))
   return command.isDryRun ? outcome : withOwnerAdvice(outcome, config)

@@ -86,6 +86,25 @@ export class ReclaimStep {
     }
   }
 
+  /** Moves some runs of a segment into a new one. */
+  async separate({ label, logEnd }: Segment, runs: readonly Run[]): Promise<void> {
+    const { host, store } = this.#basis
+    await this.#settle()
+    const [slices, writer] = [new WorkSlices(host.clock), store.segments.writer({ logEnd, label })]
+    try {
+      for (const run of runs) {
+        writer.beginRun(run, run.from, run.note)
+        await this.#copy(run, writer, slices)
+        writer.endRun(run, run.end)
+      }
+      const add = await writer.finish()
+      this.#checkCurrent(runs.map(({ topic }) => topic))
+      await store.segments.commit({ add })
+    } finally {
+      await writer.abort()
+    }
+  }
+
   /** The next manifest of the bucket lacks the old segments, so it must be able to name the new ones. */
   async #upload(tier: Tier, old: readonly Segment[], add: readonly Segment[]): Promise<void> {
     await this.#basis.store.segments.settled()

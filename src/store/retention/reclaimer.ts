@@ -227,12 +227,23 @@ export class Reclaimer {
     const single = planned ?? worn ?? tier?.wasteful(liveBytes)
     const old = single ? [single] : smallSegmentsOf(basis)
     const bytes = old.reduce((sum, segment) => sum + spaceOf(segment, liveBytes.get(segment)), 0)
-    if (old.length === 0 || !this.#hasRoom(bytes)) return false
+    if (old.length === 0) return tier !== undefined && this.#separate(basis)
+    if (!this.#hasRoom(bytes)) return false
     // reading run by run would take a request for each
     if (tier && single?.isRemote && this.#hasRoom(2 * (bytes + single.bytes)))
       await segments.remote.download(single, tier)
     for (const added of await new ReclaimStep(basis).rewrite(old, () => !worn || this.#needsRenewal(worn)))
       if (added.runs.some((run) => !basis.rules.liveOf(run))) this.#leftBytes.set(added, undefined)
+    return true
+  }
+
+  /** See `TierSpace.holdingRuns`. @returns whether it has written a segment */
+  async #separate(basis: StepBasis): Promise<boolean> {
+    const runs = this.#tierSpace.holdingRuns(basis.rules)
+    const segment = runs[0]?.segment
+    const bytes = runs.reduce((sum, run) => sum + run.bytes, 0)
+    if (!segment || !this.#hasRoom(spaceOf(segment, bytes))) return false
+    await new ReclaimStep(basis).separate(segment, runs)
     return true
   }
 

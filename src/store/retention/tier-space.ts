@@ -1,5 +1,7 @@
 import type { Host } from '../../base/host.ts'
+import type { Run } from '../segments/run.ts'
 import type { SortedStore } from './file-sorter.ts'
+import type { KeepRules } from './keeper.ts'
 import type { Pressure } from './reclaim-plan.ts'
 import { logSpaceOf, reservedMsOf } from './retention-plan.ts'
 
@@ -34,6 +36,18 @@ export class TierSpace {
       log.end - firstOffset - fileBytes > bytesMax ||
       clock.nowMs() - damage.appendedMs(firstOffset) >= ageMsMax
     )
+  }
+
+  /** The runs that keep a segment from the bucket. Copies of replicas and older segments can mix both kinds. */
+  holdingRuns({ isTiered }: KeepRules): readonly Run[] {
+    const { segments, tier } = this.#parts.store
+    for (const segment of tier?.isOn ? segments.all : []) {
+      if (segment.object !== undefined || segment.isSuccessor) continue
+      const { runs } = segment
+      const held = runs.filter((run) => !isTiered(run))
+      if (held.length > 0 && held.length < runs.length && segments.damage.isIntact(segment)) return held
+    }
+    return []
   }
 
   /** Deletes the files that the bucket has: after fileReservedTime, and the oldest ones while the disk fills. */
