@@ -135,6 +135,7 @@ describe('FeatureLevel', () => {
       6: ['host-users', 'queues'],
       7: ['catalogue'],
       8: ['consumer-protocol', 'kafka-cluster', 'share-groups'],
+      9: ['tiered'],
     }
     assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
     assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())

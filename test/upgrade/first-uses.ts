@@ -59,7 +59,7 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
       client.ask(ConsumerGroupHeartbeat, { ...MEMBER, rebalanceTimeoutMs: 1000 }),
     ),
   tiered: async (broker) => {
-    await broker.restart({ settings: { tieredStoreUrl: pathToFileURL(`${broker.dir}/bucket`).href } })
+    await broker.restart({ settings: { tieredStoreUrl: pathToFileURL(`${broker.dir}-bucket`).href } })
     await broker.restart({ settings: { tieredStoreUrl: undefined } })
   },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
