@@ -72,7 +72,9 @@ async function warmPair(
   sends: Sends,
   files: number,
 ): Promise<[TieredBroker, TieredBroker]> {
-  const tiered = await TieredBroker.start(t, bench, await startBucket(t))
+  const bucket = await startBucket(t)
+  bucket.server.lowerPriority()
+  const tiered = await TieredBroker.start(t, bench, bucket)
   const plain = await TieredBroker.start(t, bench)
   await Promise.all([tiered, plain].map((broker) => broker.fillTo(files + FILE_PART, sends)))
   if (files > 0) await tiered.evict()

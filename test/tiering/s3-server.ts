@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
+import { setPriority } from 'node:os'
 import { join } from 'node:path'
 import type { Bucket, BucketSettings } from '#ternmq/base/bucket.ts'
 import { realBuckets } from '#ternmq/base/host/real/buckets/open-bucket.ts'
@@ -137,6 +138,11 @@ export class S3Server {
   }
 
   /** After `SIGSTOP`, the server accepts connections and does not respond. */
+  /** Lets other processes go first, as if this server had its own machine. Linux has a priority for each thread. */
+  lowerPriority(): void {
+    for (const thread of readdirSync(`/proc/${this.#process?.pid}/task`)) setPriority(Number(thread), 19)
+  }
+
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
     this.#process?.signal(signal)
   }

@@ -279,7 +279,9 @@ export class Reclaimer {
     const { host, store } = this.#parts
     const rules = keeper.rules()
     const survey = await surveySegments(store.segments, { rules, expiredEnd }, new WorkSlices(host.clock))
-    return { host, store, keeper, rules, expiredEnd, isExpired, survey }
+    // with a bucket, each log file is sorted
+    const isGentle = store.tier !== undefined && this.pressure() === 'none'
+    return { host, store, keeper, rules, expiredEnd, isExpired, isGentle, survey }
   }
 
   #stateOf(
@@ -331,8 +333,7 @@ export class Reclaimer {
     if (end > Math.min(checkpointer.neededFrom, log.durableEnd)) return 'held'
     try {
       if (!(await this.#hasRoomToSort(basis))) return 'exhausted'
-      // with a bucket, each log file is sorted
-      await new ReclaimStep({ ...basis, isGentle: !isFilling && store.tier !== undefined }).sort()
+      await new ReclaimStep(basis).sort()
     } catch (error) {
       if (!isBusy(error)) throw error
       this.#report('info', messageOf(error))

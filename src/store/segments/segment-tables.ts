@@ -118,11 +118,19 @@ export class SegmentTables {
     return page
   }
 
-  #forBucket(piece: Piece, table: Table, index: number): Piece {
+  #forBucket({ at, bytes, isIntact, kind, segment }: Piece, table: Table, index: number): Piece {
     const [from, end] = [this.#from, Math.min(this.#end, table.valueCount)]
     const isExpected = index >= from && index < end && end - from <= GROUP_VALUES
     const group = (): Piece[] => [...pagePieces(this.#segment, table, from, end)]
-    return { ...piece, hasCopy: table === this.#tables.blocks, group: isExpected ? group : undefined }
+    return {
+      segment,
+      kind,
+      at,
+      bytes,
+      isIntact,
+      hasCopy: table === this.#tables.blocks,
+      group: isExpected ? group : undefined,
+    }
   }
 }
 
