@@ -46,7 +46,14 @@ export class ArchivedRest {
     if (format) store.features.merge(FORMAT_FILE.decode(format).features)
     // the old master can then return as a slave
     if (epochs) EPOCHS_FILE.in(host.disk, store.settings.rootDir).replaceSync(EPOCHS_FILE.decode(epochs))
-    await this.#takeTables(heardMs - TRANSIT_MS_MAX < this.#snapshot.atMs)
+    const { atMs } = this.#snapshot
+    const areNewer = heardMs - TRANSIT_MS_MAX < atMs
+    await this.#takeTables(areNewer)
+    if (areNewer)
+      host.log.warn(
+        { atMs },
+        'took topics, settings and offsets from the bucket; repeat the changes after this time',
+      )
     await this.#takeLog()
   }
 

@@ -304,9 +304,9 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const { scope, store } = this.#broker
     const sharedEnd = this.#ownership.sharedEndWith(published)
     if (sharedEnd === undefined || scope.isClosed) return false
-    const { sortedEnd } = this
     this.#own = published
-    if (this.sortedEnd > Math.max(sortedEnd, store.log.minOffset)) store.tierChanged()
+    // until it has sorted as far, it keeps the runs of objects that the owner deletes
+    if (this.sortedEnd > store.log.minOffset) store.tierChanged()
     return this.#adoption.apply(published, sharedEnd)
   }
 

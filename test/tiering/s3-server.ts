@@ -137,12 +137,12 @@ export class S3Server {
     await this.#process?.stop('SIGKILL')
   }
 
-  /** After `SIGSTOP`, the server accepts connections and does not respond. */
   /** Lets other processes go first, as if this server had its own machine. Linux has a priority for each thread. */
   lowerPriority(): void {
     for (const thread of readdirSync(`/proc/${this.#process?.pid}/task`)) setPriority(Number(thread), 19)
   }
 
+  /** After `SIGSTOP`, the server accepts connections and does not respond. */
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
     this.#process?.signal(signal)
   }

@@ -70,13 +70,14 @@ class KeyQuery {
   /** @returns false if records may have moved to a new segment meanwhile */
   async run(): Promise<boolean> {
     const leaves = newestFirst(this.#leaves())
+    const runCounts = new Map(leaves.map(({ segment }) => [segment, segment.named.length]))
     for (let at = 0; at < leaves.length; ) {
       const step = leaves.slice(at, at + (leaves[at]?.leaf.isRemote ? SEARCHES : 1))
       const wanted = step.filter((each) => this.#admits(each, each.leaf))
       const found = await Promise.all(
         wanted.map((each) => this.#candidatesIn(each).catch((error) => this.#failed(each, error))),
       )
-      if (wanted.some(({ segment }) => segment.named.length === 0)) return false
+      if (wanted.some(({ segment }) => segment.named.length !== runCounts.get(segment))) return false
       for (const [index, each] of wanted.entries())
         await this.#read(found[index] ?? [], each.leaf).catch((error) => this.#failed(each, error))
       at += step.length

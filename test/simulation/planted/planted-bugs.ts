@@ -601,4 +601,13 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'heardMs - TRANSIT_MS_MAX',
     replace: 'heardMs',
   },
+  {
+    name: 'a replica is slow to sort as far as the owner of its bucket',
+    part: 'tiering',
+    seed: 8702,
+    file: 'tiering/broker-tier.js',
+    find: 'this.sortedEnd > store.log.minOffset',
+    replace:
+      'this.sortedEnd > Math.max(this.hurried ?? 0, store.log.minOffset) && (this.hurried = this.sortedEnd)',
+  },
 ]

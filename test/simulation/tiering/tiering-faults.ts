@@ -144,11 +144,14 @@ export class TieringFaults {
     machine.crash(how)
   }
 
-  #crashInJob({ disk }: ServerMachine): void {
+  #crashInJob(machine: ServerMachine): void {
+    const { disk } = machine
+    // `tend` would not start a replaced machine again
+    const isTended = (): boolean => this.#isOn && this.#site().machines.includes(machine)
     const { random } = this.#stage
     let stepsLeft = below(random, DISK_STEPS_MAX)
     disk.fail((op) => {
-      if (this.#isOn && isStep(op) && stepsLeft-- === 0) disk.crashAt(op.index, below(random, 3) / 2)
+      if (isTended() && isStep(op) && stepsLeft-- === 0) disk.crashAt(op.index, below(random, 3) / 2)
       return false
     }, 'EIO')
   }

@@ -117,11 +117,10 @@ class MemoryBucket implements Bucket {
       if (this.#isClosed) return fail()
       const { delayMs = 0, fault } = this.#server.fateOf(kind, path, this) ?? {}
       const arrive = (): void => {
-        if (fault === 'failed') return fail()
-        const result = serve(path)
-        if (fault === 'lost') return fail()
+        if (fault === 'lost' || fault === 'repeated') serve(path)
+        if (fault === 'failed' || fault === 'lost') fail()
+        else resolve(serve(path))
         this.#aborts.delete(fail)
-        resolve(fault === 'repeated' ? serve(path) : result)
       }
       if (fault === 'late') fail()
       if (delayMs > 0) this.#server.clock.after(delayMs, arrive)
