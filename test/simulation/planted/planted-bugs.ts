@@ -588,7 +588,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a promoted slave ignores the archive',
     part: 'tiering',
-    seed: 4,
+    seed: 45,
     file: 'cluster/promotion/bucket-rest.js',
     find: 'await tier.fetchRest(heardMs)',
     replace: '0',
