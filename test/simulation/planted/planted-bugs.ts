@@ -572,7 +572,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a copied store claims the bucket',
     part: 'tiering',
-    seed: 17,
+    seed: 45,
     file: 'tiering/owner/verdict.js',
     find: 'if (isCopy)',
     replace: 'if (false)',
@@ -588,7 +588,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a promoted slave ignores the archive',
     part: 'tiering',
-    seed: 45,
+    seed: 4,
     file: 'cluster/promotion/bucket-rest.js',
     find: 'await tier.fetchRest(heardMs)',
     replace: '0',
