@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { readFile } from '../../base/atomic-file.ts'
 import { errnoOf } from '../../base/errors.ts'
 import type { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { callSites } from '../../base/host/test-kit/test-call-sites.ts'
+import { whenLoaded } from '../../base/not-loaded.ts'
 import { deleteBelow } from '../files/delete-below.ts'
 import { crashPoints, imageOf, outcomesOf } from '../test-kit/test-crash.ts'
 import { emptyStoreDisk, randomRecords, TestSegments, textsOf } from '../test-kit/test-segments.ts'
@@ -80,9 +82,39 @@ async function troubledOperations(): Promise<FaultyDisk['ops']> {
   return test.disk.ops.slice(opCount)
 }
 
+/** Returns a job in which a segment gets its key in a bucket, leaves the disk, and returns. */
+async function withBucket(isRecorded = false) {
+  const test = new TestSegments(emptyStoreDisk(isRecorded))
+  await test.add(records, {}, { fileBytes: 2 ** 20 })
+  const { all, remote } = test.segments
+  const segment = all[0] ?? assert.fail()
+  const content = readFile(test.disk, remote.pathOf(segment))
+  const bucket: NonNullable<TestSegments['bucket']> = {
+    read: async (_, { at, bytes }) => content?.subarray(at, at + bytes),
+    noteRead: (_, __, fault) => assert.equal(fault, undefined),
+  }
+  const move = async () => {
+    await test.commit({ objects: new Map([[segment, 'key']]) })
+    await remote.evict(segment)
+    await remote.download(segment, bucket)
+  }
+  return { disk: test.disk, bucket, move }
+}
+
+async function bucketOperations(): Promise<FaultyDisk['ops']> {
+  const { disk, move } = await withBucket(true)
+  const { opCount } = disk
+  await move()
+  return disk.ops.slice(opCount)
+}
+
 describe('Segments under faults of the disk', () => {
   it('have a crash point at every call in their code that changes the disk', async () => {
-    const cut = new Set([...(await operations()), ...(await troubledOperations())].map(({ site }) => site))
+    const cut = new Set(
+      [...(await operations()), ...(await troubledOperations()), ...(await bucketOperations())].map(
+        ({ site }) => site,
+      ),
+    )
     const sites = callSites('store/segments', (name) => !name.includes('.test.'))
     assert.deepEqual(
       sites.filter((site) => !cut.has(site)),
@@ -102,6 +134,19 @@ describe('Segments under faults of the disk', () => {
       }
       for (const outcome of ['kill', 'lost'] as const)
         await examine(imageOf(test.disk, outcome), allowed, JSON.stringify({ point, outcome }))
+    }
+  })
+
+  it('lose nothing if the process dies while a file leaves for the bucket, or returns', async () => {
+    for (const point of crashPoints(await bucketOperations())) {
+      const { bucket, disk, move } = await withBucket()
+      disk.crashAt(point.index, point.share)
+      await move().catch((error) => assert.ok(disk.hasCrashed, error))
+      for (const outcome of outcomesOf('plain', point)) {
+        const test = new TestSegments(imageOf(disk, outcome))
+        test.bucket = bucket
+        assert.deepEqual(await whenLoaded(() => test.texts()), STATES[1], JSON.stringify({ point, outcome }))
+      }
     }
   })
 

@@ -36,7 +36,7 @@ interface Parts {
   /** Whether a queue has come as far as an offset. */
   readonly reaches?: (queue: TopicQueue, offset: number) => boolean
   readonly hasReplicas?: () => boolean
-  readonly tier?: () => Tier | undefined
+  readonly tier?: () => Pick<Tier, 'deletionsFrom' | 'hurry' | 'noteRead' | 'read'> | undefined
   readonly keysOf?: KeysOf | undefined
   /** Called before anything is written. */
   readonly beforeUse?: () => void

@@ -5,6 +5,7 @@ import { runToEnd } from '../../base/steps.ts'
 import { RecordDraft } from '../../protocol/message/record-draft.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
+import type { ObjectReader } from '../segments/remote-pieces.ts'
 import type { SegmentChange } from '../segments/run-change.ts'
 import { storedKeysOf } from '../segments/segment-keys.ts'
 import type { WriterOptions } from '../segments/segment-writer.ts'
@@ -56,6 +57,7 @@ export function emptyStoreDisk(record = false): FaultyDisk {
 export class TestSegments {
   readonly disk: FaultyDisk
   readonly segments: Segments
+  bucket: ObjectReader | undefined
   readonly #clock = new VirtualClock(TEST_START_MS)
 
   constructor(disk = emptyStoreDisk(), hasReplicas = false, place = testSettings()) {
@@ -65,6 +67,7 @@ export class TestSegments {
       host,
       place,
       keysOf: storedKeysOf,
+      tier: () => this.bucket && { ...this.bucket, deletionsFrom: 0, hurry: () => undefined },
       hasReplicas: () => hasReplicas,
     })
     runToEnd(this.segments.opening())
