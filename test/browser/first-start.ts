@@ -25,7 +25,10 @@ export const firstStart: Checks = {
 
       await visitor.menu('Settings')
       await visitor.fill({ Filter: 'fileReservedTime' })
-      await visitor.click('Edit')
+      await visitor
+        .rows('Settings of the brokers', /^fileReservedTime/)
+        .getByRole('button', { name: 'Edit' })
+        .click()
       await visitor.fill({ Value: '96' })
       await visitor.click('Save')
       await visitor.click('Close')
