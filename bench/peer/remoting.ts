@@ -181,7 +181,7 @@ export class Remoting {
     this.#chunks.push(chunk)
     this.#missingBytes -= chunk.length
     if (this.#missingBytes > 0) return
-    let received = Buffer.concat(this.#chunks)
+    let received = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks)
     for (;;) {
       const end = received.length < 8 ? 8 : 4 + received.readUInt32BE(0)
       this.#missingBytes = end - received.length
@@ -193,7 +193,7 @@ export class Remoting {
       else this.onRequest?.(response.code)
       received = received.subarray(end)
     }
-    this.#chunks = [received]
+    this.#chunks = received.length > 0 ? [received] : []
   }
 
   #close(): void {

@@ -24,10 +24,11 @@ export function keyOf({ at, segment }: Piece): string {
   return `${segment.name} ${at}`
 }
 
-/** Evicts the least recently used pieces, but never the newest one. */
+/** Evicts the least recently used pieces, but never the newest one. Memory that pieces share counts until the last one goes. */
 export class PieceCache {
   readonly #bytesMax: number
   readonly #pieces = new Map<string, Buffer>()
+  readonly #sharers = new Map<ArrayBufferLike, number>()
   #bytes = 0
 
   constructor(bytesMax: number) {
@@ -46,7 +47,7 @@ export class PieceCache {
 
   set(key: string, content: Buffer): void {
     this.#delete(key)
-    this.#bytes += content.length + ENTRY_BYTES
+    this.#count(content, 1)
     for (const oldest of this.#pieces.keys()) {
       if (this.#bytes <= this.#bytesMax) break
       this.#delete(oldest)
@@ -60,6 +61,14 @@ export class PieceCache {
 
   #delete(key: string): void {
     const content = this.#pieces.get(key)
-    if (content && this.#pieces.delete(key)) this.#bytes -= content.length + ENTRY_BYTES
+    if (content && this.#pieces.delete(key)) this.#count(content, -1)
+  }
+
+  #count({ buffer }: Buffer, step: 1 | -1): void {
+    const before = this.#sharers.get(buffer) ?? 0
+    const after = before + step
+    if (after > 0) this.#sharers.set(buffer, after)
+    else this.#sharers.delete(buffer)
+    this.#bytes += step * (ENTRY_BYTES + (before === 0 || after === 0 ? buffer.byteLength : 0))
   }
 }

@@ -79,11 +79,8 @@ export class RemotePieces {
     for (const piece of pieces) {
       const part = all.subarray(piece.at - at, piece.at - at + piece.bytes)
       if (part.length < piece.bytes || !piece.isIntact(part)) continue
-      // one cached piece must not keep the whole response
-      const content = Buffer.allocUnsafeSlow(piece.bytes)
-      part.copy(content)
-      intact.set(keyOf(piece), content)
-      this.#caches[piece.kind].set(keyOf(piece), content)
+      intact.set(keyOf(piece), part)
+      this.#caches[piece.kind].set(keyOf(piece), part)
       reader.noteRead(object, piece.at)
     }
     return intact

@@ -64,7 +64,8 @@ class MemoryBucket implements Bucket {
     return this.#request('get', key, (path) => {
       const part = this.#server.objects.get(path)?.subarray(range?.at, range && range.at + range.bytes)
       this.requests.get.bytes += part?.length ?? 0
-      return part && Buffer.from(part)
+      // caches count the memory behind a buffer, so it must not come from the pool
+      return part && Buffer.from(new Uint8Array(part).buffer)
     })
   }
 

@@ -1,5 +1,6 @@
 import http, { type ClientRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http'
 import https from 'node:https'
+import type { OnReadOpts, Socket } from 'node:net'
 import { createSecureContext } from 'node:tls'
 import type { ByteRange } from '../../../bucket.ts'
 import type { Clock, Timer } from '../../../host.ts'
@@ -7,8 +8,17 @@ import { ResponseContent } from './s3-content.ts'
 import type { RequestHead } from './s3-packages.ts'
 import { problemOfConnection, S3Problem } from './s3-problems.ts'
 
+/** All connections read into one buffer. New memory for each read would cause many full garbage collections. */
+const onread: OnReadOpts = {
+  buffer: Buffer.allocUnsafeSlow(256 << 10),
+  callback(this: Socket, bytes: number, buffer: Uint8Array): boolean {
+    this.emit('data', buffer.subarray(0, bytes))
+    return true
+  },
+}
+
 /** `timeout` closes unused connections before servers and NAT gateways drop them. */
-const POOL = { keepAlive: true, maxSockets: 64, timeout: 15_000 }
+const POOL = { keepAlive: true, maxSockets: 64, timeout: 15_000, onread }
 const CONNECT_MS = 4000
 /** Some proxies never send `100 Continue`. */
 const CONTINUE_MS = 1000

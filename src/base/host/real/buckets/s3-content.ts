@@ -39,7 +39,7 @@ export class ResponseContent {
     const from = Math.min(this.#skip, chunk.length)
     const to = Math.min(chunk.length, from + this.#bytesMax - this.#filled)
     if (this.#whole) chunk.copy(this.#whole, this.#filled, from, to)
-    else if (to > from) this.#chunks.push(chunk.subarray(from, to))
+    else if (to > from) this.#chunks.push(Buffer.from(chunk.subarray(from, to)))
     this.#skip -= from
     this.#filled += to - from
     return to === chunk.length
