@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import type { Disk, Random } from '../base/host.ts'
 import { type Codec, SavedState } from '../base/saved-state.ts'
@@ -55,8 +55,9 @@ export class SecretBox {
   }
 
   /** @throws MqError storeUnreadable if the content is not that of a key file */
-  static ofFile(content: Buffer, random: Pick<Random, 'bytes'>): SecretBox {
-    return new SecretBox(KEY_CODEC.decode(content), random)
+  static ofFile(content: Buffer): Pick<SecretBox, 'open' | 'sealStably'> {
+    // neither method takes random bytes
+    return new SecretBox(KEY_CODEC.decode(content), { bytes: () => Buffer.alloc(0) })
   }
 
   /** Returns a secret that cannot be guessed. */
@@ -65,7 +66,18 @@ export class SecretBox {
   }
 
   seal(secret: string): string {
-    const nonce = this.#random.bytes(NONCE_BYTES)
+    return this.#seal(secret, this.#random.bytes(NONCE_BYTES))
+  }
+
+  /** Equal secrets give equal texts: the nonce is a keyed hash of the secret. */
+  sealStably(secret: string): string {
+    return this.#seal(
+      secret,
+      createHmac('sha256', this.#key).update(secret).digest().subarray(0, NONCE_BYTES),
+    )
+  }
+
+  #seal(secret: string, nonce: Buffer): string {
     const cipher = createCipheriv(CIPHER, this.#key, nonce)
     const sealed = Buffer.concat([cipher.update(secret, 'utf8'), cipher.final()])
     return PREFIX + Buffer.concat([nonce, cipher.getAuthTag(), sealed]).toString('base64')

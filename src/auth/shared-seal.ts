@@ -16,18 +16,18 @@ export class SharedSeal {
   readonly #secret: string
   readonly #key: Buffer
   /** Identifies the key. */
-  readonly #prefix: string
+  readonly prefix: string
   /** Texts of an earlier key. */
   readonly #remembered = new Map<string, Secrets>()
 
   constructor(secret: string) {
     this.#secret = secret
     this.#key = this.#derive('key')
-    this.#prefix = `${this.#derive('id').toString('hex', 0, 4)}:`
+    this.prefix = `${this.#derive('id').toString('hex', 0, 4)}:`
   }
 
   isCurrent(sealed: string): boolean {
-    return sealed.startsWith(this.#prefix)
+    return sealed.startsWith(this.prefix)
   }
 
   /** Lets `open` accept a text that this server has opened before its inner credentials were changed. */
@@ -37,14 +37,14 @@ export class SharedSeal {
 
   seal(username: string, { hashes, password }: Secrets): string {
     const text = hashes ? HASHES + credentialsText(hashes) : PASSWORD + password
-    return this.#prefix + this.#boxFor(`${username}\n${text}`).seal(text)
+    return this.prefix + this.#boxFor(`${username}\n${text}`).seal(text)
   }
 
   /** @returns undefined for a text of another key, or a damaged one */
   open(sealed: string): Secrets | undefined {
     if (!this.isCurrent(sealed)) return this.#remembered.get(sealed)
     try {
-      const text = this.#boxFor('').open(sealed.slice(this.#prefix.length))
+      const text = this.#boxFor('').open(sealed.slice(this.prefix.length))
       return text.startsWith(PASSWORD)
         ? { password: text.slice(1) }
         : { hashes: parseCredentials(text.slice(1)) }

@@ -2,12 +2,22 @@ import { SecretBox } from '../auth/secret-box.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
+import { runToEnd } from '../base/steps.ts'
+import { canHaveHashes, KEY_NAME, keyFolderOf, showingHashes } from './hidden-hashes.ts'
 import type { SourceFile, SourceStore } from './restore-source.ts'
 
 const USER_FOLDERS = ['auth/', 'namesrv/auth/']
-const KEY_NAME = 'secret.key'
 /** In tables and journals, as `UserTable` writes it. */
 const SEALED = /"sealed(?:Password|Hashes)":\s*"([^"]+)"/g
+
+type Box = Pick<SecretBox, 'open'>
+
+/** A file that was read. The restore itself reports its problem. */
+interface Loaded {
+  readonly file: SourceFile
+  readonly content: Buffer
+  readonly problem: string | undefined
+}
 
 /** What to do with users whose key is not in the source of a restore. */
 export interface KeyOrder {
@@ -23,7 +33,7 @@ export interface KeyedStore {
 }
 
 /**
- * Adds the keys that decrypt the passwords of a store.
+ * Adds the keys that decrypt the passwords of a store, and decrypts its password hashes.
  * @throws MqError badSetting if one is missing
  */
 export async function withKeys(host: Host, store: SourceStore, order: KeyOrder): Promise<KeyedStore> {
@@ -33,17 +43,22 @@ export async function withKeys(host: Host, store: SourceStore, order: KeyOrder):
   for (const folder of USER_FOLDERS) {
     const own = files.filter(({ path }) => path.startsWith(folder))
     if (own.some(({ path }) => path === folder + KEY_NAME)) continue
-    const sealed = await sealedIn(own)
+    const loaded: Loaded[] = []
+    for (const file of files)
+      if (canHaveHashes(file.path) && keyFolderOf(file.path) === folder) loaded.push(await load(file))
+    const sealed = loaded.flatMap(sealedIn)
     if (sealed.length === 0) continue
-    const key = keys.find(({ box }) => sealed.some((text) => opens(box, text)))
+    const key = keys.find(({ box }) => sealed.some((text) => opened(box, text) !== undefined))
     const place = `${store.dir && `${store.dir}/`}${folder}`
     if (key) files = [...files, fileWith(folder + KEY_NAME, key.content)]
     else if (order.leavesUsers) {
       files = files.filter((file) => !own.includes(file))
       warnings.push(
-        `Warning: the users and permissions of ${place} are left out. Create them again, unless a catalogue has them.`,
+        `Warning: the users and permissions of ${place} are left out. Create them again, unless a catalogue with inner credentials has them. Set or import the passwords of devices again.`,
       )
     } else throw refusalFor(place, keys.length > 0)
+    const shown = new Map(loaded.map((each) => [each.file, withHashes(each, key?.box)]))
+    files = files.map((file) => shown.get(file) ?? file)
   }
   return { store: { ...store, files }, warnings }
 }
@@ -57,36 +72,51 @@ function refusalFor(place: string, hasKeys: boolean): MqError {
   )
 }
 
-function keyAt({ disk, random }: Host, path: string): { box: SecretBox; content: Buffer } {
+function keyAt({ disk }: Host, path: string): { box: Box; content: Buffer } {
   const content = readFile(disk, path)
   if (!content) throw new MqError('badSetting', `--password-key: ${path} does not exist`)
   try {
-    return { content, box: SecretBox.ofFile(content, random) }
+    return { content, box: SecretBox.ofFile(content) }
   } catch (cause) {
     throw new MqError('badSetting', `--password-key: ${path} is not a copy of auth/${KEY_NAME}`, { cause })
   }
 }
 
-/** The restore itself reports damage of these files. */
-async function sealedIn(files: readonly SourceFile[]): Promise<string[]> {
-  let text = ''
-  for (const file of files)
-    await file.read((chunk) => {
-      text += chunk.toString('latin1')
-    })
-  return [...text.matchAll(SEALED)].flatMap(([, sealed]) => sealed ?? [])
+async function load(file: SourceFile): Promise<Loaded> {
+  const chunks: Buffer[] = []
+  const problem = await file.read((chunk) => chunks.push(Buffer.from(chunk)))
+  return { file, problem, content: Buffer.concat(chunks) }
 }
 
-function opens(box: SecretBox, sealed: string): boolean {
+function sealedIn({ content, file: { path } }: Loaded): string[] {
+  const passwords = path.startsWith(keyFolderOf(path)) ? [...content.toString('latin1').matchAll(SEALED)] : []
+  const all = passwords.flatMap(([, sealed]) => sealed ?? [])
+  runToEnd(showingHashes(path, content, (sealed) => void all.push(sealed)))
+  return all
+}
+
+function withHashes({ content, file, problem }: Loaded, box: Box | undefined): SourceFile {
+  const shown = runToEnd(showingHashes(file.path, content, (sealed) => box && opened(box, sealed)))
+  return shown.equals(content) ? file : fileWith(file.path, shown, problem)
+}
+
+function opened(box: Box, sealed: string): string | undefined {
   try {
-    box.open(sealed)
-    return true
+    return box.open(sealed)
   } catch (error) {
-    if (error instanceof MqError) return false
+    if (error instanceof MqError) return undefined
     throw error
   }
 }
 
-function fileWith(path: string, content: Buffer): SourceFile {
-  return { path, bytes: content.length, presence: 'whole', read: async (take) => void take?.(content, 0) }
+function fileWith(path: string, content: Buffer, problem?: string): SourceFile {
+  return {
+    path,
+    bytes: content.length,
+    presence: 'whole',
+    read: async (take) => {
+      take?.(content, 0)
+      return problem
+    },
+  }
 }

@@ -109,7 +109,12 @@ export class RestoreRun {
     ]
     job.begin('checking tables', bytesIn(all))
     await sideBySide(all, streams, (content) => run.#read(content))
-    for (const store of stores) run.#stores.push(await withKeys(host, store, order))
+    for (const store of stores) {
+      const keyed = await withKeys(host, store, order)
+      // a decrypted file has the damage of its original
+      for (const file of keyed.store.files) if (!store.files.includes(file)) await run.#read(file)
+      run.#stores.push(keyed)
+    }
     return run
   }
 

@@ -25,6 +25,7 @@ import { checkStoreFormat } from '../store/store-format.ts'
 import { allLogDirs, type StoreSettings } from '../store/store-settings.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import { HeldFiles } from './held-files.ts'
+import { canHaveHashes, hidingHashes } from './hidden-hashes.ts'
 import type { Job } from './job.ts'
 import { hasLateCommit } from './late-commits.ts'
 import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
@@ -33,7 +34,15 @@ import { continues, PieceChain } from './piece-chain.ts'
 import { QueueFacts } from './queue-facts.ts'
 import { catalogueIn } from './saved-catalogue.ts'
 import { SegmentCopies } from './segment-copies.ts'
-import { faultOf, type OpenFile, openStateFiles, policyMarkOf, saveFile } from './state-files.ts'
+import {
+  contentOf,
+  faultOf,
+  fileWith,
+  type OpenFile,
+  openStateFiles,
+  policyMarkOf,
+  saveFile,
+} from './state-files.ts'
 import { raftPlaceOf, refuseIncomplete, type Source } from './store-layout.ts'
 
 /** How often a step begins again because the broker has changed its files. */
@@ -289,6 +298,14 @@ export class StoreBackup {
     return isLeftOut
   }
 
+  #withoutHashes(open: OpenFile, all: readonly OpenFile[]): OpenFile {
+    const { path } = open
+    if (this.#parts.folder.shelf.takesSecrets || !canHaveHashes(path)) return open
+    const { content, problem } = runToEnd(hidingHashes(path, contentOf(open), all))
+    if (problem) this.problems.push(`${this.#settings.rootDir}/${problem}`)
+    return { path, bytes: content.length, file: fileWith(content) }
+  }
+
   /** Copies the files and closes them. */
   async #save(files: readonly OpenFile[]): Promise<SavedFile[]> {
     const saved: SavedFile[] = []
@@ -304,7 +321,7 @@ export class StoreBackup {
           continue
         }
         const fault = faultOf(each)
-        const { isNew, stored } = await saveFile(this.#parts, each)
+        const { isNew, stored } = await saveFile(this.#parts, this.#withoutHashes(each, files))
         if (each.fault === undefined && this.#worn.hasLost(path, 0, each.bytes))
           this.problems.push(`${path} has a page that the disk cannot read. The backup has zeros there`)
         else if (fault) this.problems.push(`${path} is damaged: ${fault}`)

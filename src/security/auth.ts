@@ -128,6 +128,11 @@ export class Auth {
   opened(broker: Broker): void {
     this.#broker = broker
     this.view = new UserSection(broker, this.directory, this.copies).view
+    const { passwords } = broker.devices
+    passwords.onRevision = () => {
+      if (passwords.all.size > 0) this.#store.ensureKey()
+    }
+    passwords.onRevision()
   }
 
   #isCopy(username = ''): boolean {

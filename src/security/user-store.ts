@@ -2,6 +2,7 @@ import { AclTable } from '../auth/acl-table.ts'
 import { SecretBox } from '../auth/secret-box.ts'
 import { UserCopies } from '../auth/user-copies.ts'
 import { UserTable } from '../auth/user-table.ts'
+import { messageOf } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
@@ -45,6 +46,18 @@ export class UserStore {
     if (secret !== '' || !authenticationEnabled)
       this.copies = new UserCopies({ users, acls, secret, clock, random, isPartial: !authenticationEnabled })
     if (authenticationEnabled || disk.statSync(parts.dir)) this.#open()
+  }
+
+  /** Creates the key, which also encrypts the password hashes of devices for a bucket. */
+  ensureKey(): void {
+    try {
+      this.#open()
+    } catch (error) {
+      this.#parts.host.log.warn(
+        { error: messageOf(error) },
+        'could not create auth/secret.key; retrying at the next change of a device',
+      )
+    }
   }
 
   /** Stops after everything is on disk. */

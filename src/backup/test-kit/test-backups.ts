@@ -3,6 +3,7 @@ import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Disk, Host } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import type { FeatureFactory } from '../../broker/broker.ts'
 import { brokerFiles } from '../../broker/broker-files.ts'
 import {
@@ -39,7 +40,7 @@ export function configOf(rootDir: string, others: Others = {}): BackupSettings {
     commitLogFileBytes: 1024 ** 3,
     retention: { ...testSettings().retention, cleanForciblyRatio },
   })
-  const files = new FileCatalogue([...storeFiles, ...replicationFiles, ...brokerFiles])
+  const files = new FileCatalogue([...storeFiles, ...replicationFiles, ...brokerFiles, TEST_AUTH_FOLDER])
   return {
     files,
     storePathRootDir: rootDir,
@@ -49,6 +50,14 @@ export function configOf(rootDir: string, others: Others = {}): BackupSettings {
     ...others,
   }
 }
+
+/** As the layer `security` declares it. */
+export const TEST_AUTH_FOLDER = new StoreFile('auth/', {
+  about: 'users',
+  secrets: /\/secret\.key/,
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
+})
 
 export function shardsAt(root: string): BackupSettings {
   return configOf(root, { storeAt: (dir) => configOf(dir ? `${root}/${dir}` : root).storeAt('') })

@@ -40,6 +40,8 @@ interface Parts {
 export class DeviceTable extends KeyedTable<string> implements Section<Text> {
   /** Grows with each change. */
   revision = 0
+  /** Called after each change, also at a replica. */
+  onRevision: () => void = () => undefined
   readonly kind: TextKind
   readonly #parts: Parts
 
@@ -49,7 +51,10 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     spec: Pick<TableSpec<string>, 'about' | 'fileName' | 'journalKind'>,
   ) {
     super({ ...spec, codec, syncsAtOnce: true, requires: QUEUES })
-    this.onLoaded = () => this.revision++
+    this.onLoaded = () => {
+      this.revision++
+      this.onRevision()
+    }
     this.kind = kind
     this.#parts = parts
     parts.catalogue.add(this)

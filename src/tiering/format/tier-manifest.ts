@@ -40,6 +40,8 @@ export interface Snapshot {
   readonly isRaftMember: boolean
   /** Whether a later owner has continued the log from before its end. */
   readonly isOutdated?: boolean
+  /** Without it, the objects of its files can have password hashes, and no later snapshot uses them. */
+  readonly hidesHashes?: boolean
   readonly log: ArchivedLog
   readonly files: readonly ArchivedFile[]
   /** Key of its `SnapshotBase`. */

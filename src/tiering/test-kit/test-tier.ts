@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { TEST_AUTH_FOLDER } from '../../backup/test-kit/test-backups.ts'
 import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { MemoryObjects, type RequestFate } from '../../base/host/simulated/memory-bucket.ts'
@@ -57,7 +58,7 @@ export class TestTier {
     this.disk = disk ?? new FaultyDisk({ clock, capacityBytes: options.capacityBytes ?? 64 * 1024 * 1024 })
     const tier = tierFeature({
       open: (folder) => bucket.open(folder),
-      catalogue: new FileCatalogue([...storeFiles, ...brokerFiles]),
+      catalogue: new FileCatalogue([...storeFiles, ...brokerFiles, TEST_AUTH_FOLDER]),
       settings: {
         intervalMs: 10_000,
         deleteDelayMs: 30_000,

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto'
-import { openStateFiles } from '../../backup/state-files.ts'
+import { canHaveHashes, hidingHashes } from '../../backup/hidden-hashes.ts'
+import { type OpenFile, openStateFiles } from '../../backup/state-files.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
-import type { Clock } from '../../base/host.ts'
+import type { Clock, Logger } from '../../base/host.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { ArchivedFile, Extent } from '../format/tier-manifest.ts'
@@ -17,6 +18,7 @@ const SETTLED_MS = 2000
 
 interface Parts {
   readonly clock: Clock
+  readonly log: Logger
   readonly rootDir: string
   readonly catalogue: FileCatalogue
   readonly writer: ObjectWriter
@@ -24,7 +26,7 @@ interface Parts {
 
 interface CutFile extends FilePart {
   readonly path: string
-  /** Equal for an unchanged large file. */
+  /** Equal for an unchanged file that is large or can have hashes. */
   readonly stamp: string | undefined
 }
 
@@ -63,13 +65,16 @@ export class FileArchive {
         }
         return { path, bytes, read, stamp: isSettled ? `${bytes} ${modifiedMs}` : undefined }
       })
-    return () => this.#upload(cut)
+    return () => this.#upload(cut, all)
   }
 
-  async #upload(cut: readonly CutFile[]): Promise<void> {
+  async #upload(cut: readonly CutFile[], all: readonly OpenFile[]): Promise<void> {
     const known = new Map(this.files.map((file) => [file.path, file]))
     const changes: Change[] = []
-    for (const file of cut) {
+    for (const each of cut) {
+      const file = canHaveHashes(each.path)
+        ? await this.#withoutHashes(each, known.get(each.path), all)
+        : each
       const change = await this.#changeOf(file, known.get(file.path))
       this.#stamps.set(change.file, file.stamp)
       changes.push(change)
@@ -89,6 +94,30 @@ export class FileArchive {
       }
     })
     this.files = changes.map(({ file }) => file)
+  }
+
+  /** Of an unchanged file, only the stamp and the size count: encrypting it again would cost too much. */
+  async #withoutHashes(
+    cut: CutFile,
+    known: ArchivedFile | undefined,
+    all: readonly OpenFile[],
+  ): Promise<CutFile> {
+    const { clock, log } = this.#parts
+    const stamp = cut.stamp ?? (await digestOf(cut))
+    if (known && stamp === this.#stamps.get(known)) return { ...cut, stamp, bytes: known.bytes }
+    const plain = Buffer.allocUnsafe(cut.bytes)
+    let filled = 0
+    for await (const chunk of chunksOf([cut])) filled += chunk.copy(plain, filled)
+    const [steps, slices] = [hidingHashes(cut.path, plain, all), new WorkSlices(clock)]
+    let step = steps.next()
+    for (; !step.done; step = steps.next()) if (slices.isDue()) await slices.pause()
+    const { content, problem } = step.value
+    if (problem) log.error({}, problem)
+    const read = async (target: Buffer, at: number): Promise<number> => {
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      return content.copy(target, 0, at)
+    }
+    return { path: cut.path, bytes: content.length, read, stamp: problem ? undefined : stamp }
   }
 
   async #changeOf(cut: CutFile, known: ArchivedFile | undefined): Promise<Change> {
@@ -113,4 +142,10 @@ export class FileArchive {
 
 function restOf(part: FilePart, from: number): FilePart {
   return { bytes: part.bytes - from, read: (target, at) => part.read(target, from + at) }
+}
+
+async function digestOf(part: FilePart): Promise<string> {
+  const hash = createHash('sha256')
+  for await (const chunk of chunksOf([part])) hash.update(chunk)
+  return hash.digest('hex')
 }

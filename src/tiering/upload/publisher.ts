@@ -73,8 +73,8 @@ export class Publisher {
     )
     this.#log = new LogArchive(store, writer, snapshot && !snapshot.isOutdated ? snapshot.log.pieces : [])
     this.#files = new FileArchive(
-      { clock: host.clock, rootDir: store.settings.rootDir, catalogue, writer },
-      snapshot?.files ?? [],
+      { clock: host.clock, log: host.log, rootDir: store.settings.rootDir, catalogue, writer },
+      snapshot?.hidesHashes ? snapshot.files : [],
     )
     this.#snapshots = new Snapshots({
       broker,

@@ -91,6 +91,7 @@ export class Snapshots {
     return {
       atMs: host.clock.nowMs(),
       rootDir,
+      hidesHashes: true,
       isRaftMember: settings.isRaftMember ?? false,
       log: {
         end,
