@@ -1,6 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { firstFew } from '../base/written/first-few.ts'
+import { AcceptedDamage } from './accepted-damage.ts'
 import { BackupFolder, type BackupPlace } from './backup-folder.ts'
 import { readStored } from './check-backup.ts'
 import type { Job } from './job.ts'
@@ -36,7 +37,7 @@ export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): 
   const dirs = manifest.stores.map((store) => store.dir)
   const target = new RestoreTarget(config, dirs, configFile)
   target.checkEmpty(host.disk)
-  const run = await RestoreRun.checked(host, job, order, sourceOf(folder, job, manifest))
+  const run = await RestoreRun.checked(host, job, order, sourceOf(folder, job, manifest, order))
   const restored = await target.fill(host, (disk) => run.write(disk))
   return {
     number,
@@ -46,7 +47,12 @@ export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): 
   }
 }
 
-function sourceOf(folder: BackupFolder, job: Job, { settingFiles, stores }: Manifest): RestoreSource {
+function sourceOf(
+  folder: BackupFolder,
+  job: Job,
+  { settingFiles, stores }: Manifest,
+  order: RunOrder,
+): RestoreSource {
   const readable = <Saved extends Piece | SavedFile>(
     all: readonly Saved[],
     fileBytes = 0,
@@ -66,8 +72,11 @@ function sourceOf(folder: BackupFolder, job: Job, { settingFiles, stores }: Mani
       log: log && { ...log, pieces: readable(log.pieces, log.fileBytes) },
       segments: segments && { ...segments, files: readable(segments.files) },
     })),
-    refusalOf: (problem) =>
-      `the backup is damaged: ${problem}. Add --accept-damage to restore all that is intact, or choose with --number a backup that ternmq backup --check finds intact`,
+    damage: new AcceptedDamage(
+      order.acceptsDamage,
+      (problem) =>
+        `the backup is damaged: ${problem}. Add --accept-damage to restore all that is intact, or choose with --number a backup that ternmq backup --check finds intact`,
+    ),
   }
 }
 

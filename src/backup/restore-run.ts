@@ -1,6 +1,5 @@
 import { basename, dirname, resolve } from 'node:path'
 import { backupOf, readFile } from '../base/atomic-file.ts'
-import { MqError } from '../base/errors.ts'
 import type { Disk, File, Host } from '../base/host.ts'
 import { sideBySide } from '../base/side-by-side.ts'
 import { TwinnedFile } from '../base/twinned-file.ts'
@@ -83,7 +82,6 @@ export class RestoreRun {
   readonly #source: RestoreSource
   /** Those of the source, with their password keys. */
   readonly #stores: KeyedStore[] = []
-  readonly #problems = new Set<string>()
   readonly #damaged = new Set<Content>()
   /** Folders whose names are not durable yet. */
   readonly #dirs = new Set<string>()
@@ -120,7 +118,10 @@ export class RestoreRun {
 
   /** What is known so far. */
   get findings(): Pick<Restored, 'problems' | 'warnings'> {
-    return { problems: [...this.#problems], warnings: this.#stores.flatMap(({ warnings }) => warnings) }
+    return {
+      problems: this.#source.damage.problems,
+      warnings: this.#stores.flatMap(({ warnings }) => warnings),
+    }
   }
 
   /** Call it within `RestoreTarget.fill`. */
@@ -251,9 +252,8 @@ export class RestoreRun {
   async #read(content: Content, take?: Take): Promise<boolean> {
     const problem = await content.read(take)
     if (problem === undefined) return true
-    if (!this.#order.acceptsDamage) throw new MqError('storeUnreadable', this.#source.refusalOf(problem))
+    this.#source.damage.add(problem)
     this.#damaged.add(content)
-    this.#problems.add(problem)
     return false
   }
 

@@ -1,4 +1,5 @@
 import type { Manifest as SegmentList } from '../store/segments/manifest.ts'
+import type { AcceptedDamage } from './accepted-damage.ts'
 import type { SavedLog } from './manifest.ts'
 
 /** Gets bytes in order. A chunk is valid during the call. */
@@ -50,8 +51,7 @@ export interface RestoreSource {
   readonly settingFiles: readonly (SourceFile & { readonly setting: string })[]
   /** Number of contents to read at a time. */
   readonly streams: number
-  /** The message for damage that is not accepted. */
-  refusalOf(problem: string): string
+  readonly damage: AcceptedDamage
 }
 
 /** The contents with messages. */

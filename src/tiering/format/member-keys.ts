@@ -2,6 +2,7 @@ import type { Bucket } from '../../base/bucket.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import { readDirectory } from './manifest-log.ts'
+import { spareKeysOf } from './spares.ts'
 import { keysOf, type Published } from './tier-manifest.ts'
 
 const READS = 4
@@ -20,7 +21,7 @@ export class MemberKeys {
 
   /** All objects that a manifest needs. @throws BucketError */
   async neededBy(published: Published): Promise<Set<string>> {
-    const keys = keysOf(published)
+    const keys = new Set([...keysOf(published), ...spareKeysOf(published)])
     const entries = new Map(
       [...published.history, ...(published.base?.segments?.segments ?? [])].map((entry) => [
         entry.object ?? '',

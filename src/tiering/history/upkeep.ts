@@ -4,10 +4,11 @@ import type { File, Logger } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { Segment } from '../../store/segments/run.ts'
 import { highestLogEndOf } from '../../store/segments/segment-files.ts'
+import { writeSpare } from '../format/spares.ts'
 import type { HistoryEntry } from '../format/tier-manifest.ts'
 import { planFold } from './fold-plan.ts'
 import { hasDeletedIn } from './history-entries.ts'
-import { membersOf, unfold } from './unfold.ts'
+import { salvage, unfold } from './unfold.ts'
 import { VolumeWriter } from './volume-writer.ts'
 
 /** Live share of a segment below which it is written again. */
@@ -91,12 +92,20 @@ export class Upkeep {
     const lost = all.find(
       (each) => each.members && each.isRemote && isLost(each.object) && !this.#rests(each),
     )
-    if (lost) return void this.#run([lost], () => membersOf(bucket, lost))
+    if (lost) {
+      // it stays in the history if a member is lost too
+      this.#rest([lost])
+      return void this.#run([lost], () => salvage(bucket, lost))
+    }
     if (volume && volume.runs.length > 0) return void this.#run([volume], () => this.#unfold(volume))
     if (all === this.#planned) return
     const sound = all.filter(
       (each) =>
-        each.object !== undefined && !this.#dueMs.has(each.name) && !hasDeletedIn(each) && !this.#rests(each),
+        each.object !== undefined &&
+        !isLost(each.object) &&
+        !this.#dueMs.has(each.name) &&
+        !hasDeletedIn(each) &&
+        !this.#rests(each),
     )
     const old = planFold(
       sound,
@@ -123,10 +132,11 @@ export class Upkeep {
   }
 
   #fold(old: readonly Segment[]): Promise<HistoryEntry[]> {
-    const { store, uploadVolume } = this.#parts
+    const { bucket, store, uploadVolume } = this.#parts
     return store.segments.remote.withDraft(highestLogEndOf(old), async (draft) => {
-      const entry = await new VolumeWriter(store, draft).write(old)
+      const { directory, entry } = await new VolumeWriter(store, draft).write(old)
       this.volumeKey = await uploadVolume(draft.file, entry.bytes)
+      await writeSpare(bucket, this.volumeKey, directory)
       return [{ ...entry, object: this.volumeKey }]
     })
   }

@@ -7,7 +7,7 @@ import { writeFully } from '../../store/segments/file-writes.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
 import type { Member, Run, Segment, WrittenRun } from '../../store/segments/run.ts'
 import { sealJson } from '../../store/segments/sealed-json.ts'
-import { directoryOf } from '../../store/segments/segment-directory.ts'
+import { type Directory, directoryOf } from '../../store/segments/segment-directory.ts'
 import { logEndOf } from '../../store/segments/segment-files.ts'
 import {
   encodePage,
@@ -45,7 +45,7 @@ export class VolumeWriter {
   }
 
   /** @throws MqError busy; the disk's error */
-  async write(folded: readonly Segment[]): Promise<ManifestEntry> {
+  async write(folded: readonly Segment[]): Promise<{ entry: ManifestEntry; directory: Directory }> {
     const { clock, segments } = this.#store
     const [name, slices, chosen] = [this.#name, new WorkSlices(clock), new Set(folded)]
     // all volumes have their queues in this order, so a later fold reads them from start to end
@@ -64,17 +64,17 @@ export class VolumeWriter {
       recordBytes: 0,
       lookupCount: 0,
     }
-    const sealed = sealJson(
-      directoryOf({ ...head, members: [...this.#members.keys()].map(memberOf) }, this.#runs),
-    )
+    const directory = directoryOf({ ...head, members: [...this.#members.keys()].map(memberOf) }, this.#runs)
+    const sealed = sealJson(directory)
     await this.#append([sealed, sealed])
-    return {
+    const entry: ManifestEntry = {
       name,
       bytes: this.#bytes,
       directoryBytes: sealed.length,
       whole: [[0, this.#runs.length]],
       parts: [],
     }
+    return { entry, directory }
   }
 
   async #add(chain: readonly Run[]): Promise<void> {

@@ -5,7 +5,8 @@ import type { Random } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { GroupClaim } from '../../broker/tier/tier-state.ts'
 import { highestLogEndOf } from '../../store/segments/segment-files.ts'
-import { ObjectFault, orFault, readDocument, writeManifest } from '../format/manifest-log.ts'
+import { ObjectFault, orFault, writeManifest } from '../format/manifest-log.ts'
+import { readBase } from '../format/spares.ts'
 import { type Published, type SnapshotBase, TIER_FORMAT } from '../format/tier-manifest.ts'
 import { historyUpTo } from '../history/unfold.ts'
 import { ObjectWriter } from '../upload/object-writer.ts'
@@ -165,7 +166,7 @@ export class Ownership {
 
   async #baseOf({ manifest: { snapshot } }: Published): Promise<SnapshotBase | undefined> {
     const { broker, bucket } = this.#parts
-    const base = snapshot && (await orFault(readDocument<SnapshotBase>(bucket, snapshot.base)))
+    const base = snapshot && (await orFault(readBase(bucket, snapshot)))
     if (!(base instanceof ObjectFault)) return base
     broker.host.log.warn({ error: base.message }, 'the archive in the bucket is damaged; uploading it again')
     return undefined

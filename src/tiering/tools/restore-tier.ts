@@ -1,3 +1,4 @@
+import { AcceptedDamage } from '../../backup/accepted-damage.ts'
 import type { Job } from '../../backup/job.ts'
 import { bytesIn } from '../../backup/manifest.ts'
 import { DOWNLOADS } from '../../backup/object-chunks.ts'
@@ -10,8 +11,10 @@ import { MqError } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
 import { CLAIM_KEY, newClaimTable } from '../../broker/tier/tier-state.ts'
-import { readDocument, writeManifest } from '../format/manifest-log.ts'
-import type { Published, Snapshot, SnapshotBase } from '../format/tier-manifest.ts'
+import { writeManifest } from '../format/manifest-log.ts'
+import { readBase } from '../format/spares.ts'
+import type { Published, Snapshot } from '../format/tier-manifest.ts'
+import { withoutLostVolumes } from '../history/unfold.ts'
 import { probeBucket } from '../owner/probe.ts'
 import { type BrokerFolder, dirFor, findFolders, isOneMachine, type OpenFolder } from './broker-folders.ts'
 import { fence, withHistory, writeSeat } from './fence.ts'
@@ -70,13 +73,13 @@ class TierRestore {
   readonly #host: Host
   readonly #job: Job
   readonly #order: TierRestoreOrder
-  /** Besides those of the `RestoreRun`. */
-  readonly #problems = new Set<string>()
+  readonly #damage: AcceptedDamage
 
   constructor(host: Host, job: Job, order: TierRestoreOrder) {
     this.#host = host
     this.#job = job
     this.#order = order
+    this.#damage = new AcceptedDamage(order.acceptsDamage, refusalOf)
   }
 
   async run(folders: readonly BrokerFolder[]): Promise<TierRestoreResult> {
@@ -121,16 +124,16 @@ class TierRestore {
         'storeUnreadable',
         `${bucket.url} has no intact manifest. Put one back. If a store or a backup is left, run with it: ternmq tier take-over`,
       )
-    this.#accept(fault)
-    const { base } = snapshotOf(bucket, manifest)
-    if (history) return { manifest, history }
-    const { segments } = await readDocument<SnapshotBase>(bucket, base)
-    return { manifest, history: segments?.segments.filter(isRemoteEntry) ?? [] }
+    this.#damage.add(fault)
+    const snapshot = snapshotOf(bucket, manifest)
+    const listed =
+      history ?? (await readBase(bucket, snapshot)).segments?.segments.filter(isRemoteEntry) ?? []
+    return { manifest, history: await withoutLostVolumes(bucket, listed) }
   }
 
   async #plan(folder: BrokerFolder, published: Published, dir: string): Promise<Plan> {
-    const source = await SnapshotSource.read(folder.bucket, this.#job, published)
-    await sideBySide(source.newer, DOWNLOADS, async (directory) => this.#accept(await directory.read()))
+    const source = await SnapshotSource.read(folder.bucket, this.#job, published, this.#damage)
+    await sideBySide(source.newer, DOWNLOADS, async (directory) => this.#damage.add(await directory.read()))
     return { ...folder, published, source, store: source.storeAt(dir) }
   }
 
@@ -140,7 +143,7 @@ class TierRestore {
       stores,
       settingFiles: [],
       streams: DOWNLOADS,
-      refusalOf,
+      damage: this.#damage,
     })
   }
 
@@ -190,12 +193,6 @@ class TierRestore {
     writeSeat(disk, rootDir, { storeId, grant })
   }
 
-  #accept(problem: string | undefined): void {
-    if (problem === undefined) return
-    if (!this.#order.acceptsDamage) throw new MqError('storeUnreadable', refusalOf(problem))
-    this.#problems.add(problem)
-  }
-
   #resultOf(plans: readonly Plan[], { problems, warnings }: RestoreRun['findings']): TierRestoreResult {
     const stores = plans.map(({ name, source, store }) => ({
       brokerName: name,
@@ -203,7 +200,7 @@ class TierRestore {
       snapshot: source.snapshot,
       bytes: bytesOf(store),
     }))
-    return { stores, warnings, problems: [...this.#problems, ...problems] }
+    return { stores, warnings, problems }
   }
 }
 

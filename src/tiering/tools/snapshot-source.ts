@@ -1,3 +1,4 @@
+import type { AcceptedDamage } from '../../backup/accepted-damage.ts'
 import type { Job } from '../../backup/job.ts'
 import { isBelow } from '../../backup/manifest.ts'
 import { DOWNLOADS } from '../../backup/object-chunks.ts'
@@ -7,9 +8,11 @@ import type { Bucket } from '../../base/bucket.ts'
 import { MqError } from '../../base/errors.ts'
 import { STATE_DIRS } from '../../base/file-catalogue.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
-import type { ManifestEntry } from '../../store/segments/manifest.ts'
-import { isSegmentName } from '../../store/segments/segment-files.ts'
-import { ObjectFault, orFault, readDirectory, readDocument } from '../format/manifest-log.ts'
+import { firstFew } from '../../base/written/first-few.ts'
+import { EMPTY_MANIFEST, type ManifestEntry } from '../../store/segments/manifest.ts'
+import { isSegmentName, logEndOf } from '../../store/segments/segment-files.ts'
+import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
+import { readBase } from '../format/spares.ts'
 import type {
   HistoryEntry,
   Published,
@@ -17,6 +20,8 @@ import type {
   SnapshotBase,
   TierManifest,
 } from '../format/tier-manifest.ts'
+import { spareVolumeOf, withoutLostVolumes } from '../history/unfold.ts'
+import { rangeText } from './layout-faults.ts'
 import { fileContent, type Objects, objectContent, pieceContent } from './object-contents.ts'
 import { sizesIn } from './survey.ts'
 
@@ -43,9 +48,14 @@ export class SnapshotSource {
   }
 
   /** @throws MqError notFound, storeUnreadable; BucketError */
-  static async read(bucket: Bucket, job: Job, { history, manifest }: Published): Promise<SnapshotSource> {
+  static async read(
+    bucket: Bucket,
+    job: Job,
+    { history, manifest }: Published,
+    damage: AcceptedDamage,
+  ): Promise<SnapshotSource> {
     const snapshot = snapshotOf(bucket, manifest)
-    const base = await readDocument<SnapshotBase>(bucket, snapshot.base)
+    const base = await usableBase(bucket, snapshot, history, damage)
     const isSafe =
       snapshot.files.every(
         (file) => isBelow(file) && STATE_DIRS.some((dir) => file.path.startsWith(`${dir}/`)),
@@ -115,10 +125,41 @@ export class SnapshotSource {
       if (!(found instanceof ObjectFault)) return void take?.(found.sealed, 0)
       this.lost.add(object)
       if (!object.includes('-volume-')) return found.finding
+      const rest = await spareVolumeOf(bucket, entry)
+      if (rest)
+        return `${found.finding}, and its segments with these messages are lost: ${firstFew(rest.runs.map(rangeText)).join(', ')}`
       this.#orphans ??= this.#findOrphans()
-      return `${found.finding}. Without this index, a restore gives up these segments although they are in the bucket, and its broker deletes them: ${(await this.#orphans).join(', ') || 'none'}`
+      return `${found.finding}. Without this index and its spare, a restore gives up these segments although they are in the bucket, and its broker deletes them: ${(await this.#orphans).join(', ') || 'none'}`
     }
     return { path, bytes: directoryBytes, presence: presenceOf(sizes.get(object), bytes), read }
+  }
+}
+
+/** If its list is lost with the spare, the history stands in for it. */
+async function usableBase(
+  bucket: Bucket,
+  snapshot: Snapshot,
+  history: readonly HistoryEntry[],
+  damage: AcceptedDamage,
+): Promise<SnapshotBase> {
+  const base = await orFault(readBase(bucket, snapshot))
+  if (!(base instanceof ObjectFault)) {
+    const list = base.segments
+    return {
+      ...base,
+      segments: list && { ...list, segments: await withoutLostVolumes(bucket, list.segments) },
+    }
+  }
+  damage.add(
+    `${base.finding}, and has no spare. Without this list, a restore has only the history and the log: it lacks the older records of compacted and system topics, empty queues begin at 0, and messages that were deleted recently can return`,
+  )
+  const logStart = snapshot.log.files[0]?.start ?? snapshot.log.end
+  const segments = history.filter(({ name }) => logEndOf(name) <= logStart)
+  return {
+    deletedTopics: [],
+    queueStarts: [],
+    copies: {},
+    segments: segments.length > 0 ? { ...EMPTY_MANIFEST, segments } : undefined,
   }
 }
 

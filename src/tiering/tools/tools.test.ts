@@ -4,6 +4,7 @@ import { configOf, shardsAt, TestMachine } from '../../backup/test-kit/test-back
 import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { encodeDocument } from '../format/document.ts'
+import { spareKeyOf } from '../format/spares.ts'
 import { keysOf, manifestKeyOf } from '../format/tier-manifest.ts'
 import { TestTier } from '../test-kit/test-tier.ts'
 import { TestTools } from '../test-kit/test-tools.ts'
@@ -120,6 +121,31 @@ describe('tier restore', () => {
     assert.equal((await tools.restore({ acceptsDamage: true })).problems.length, 3)
     await (await tools.start()).checkSwept()
     assert.deepEqual((await new TestTools(tier).restore()).problems, [])
+  })
+
+  it('uses the spare of a lost base, and logs no damage', async () => {
+    const tier = new TestTier()
+    tier.topic('compacted', { 'cleanup.policy': 'compact' })
+    const kept = await tier.send('compacted', 10)
+    const { bodies } = await filled(tier)
+    await stop(tier)
+    lose(tier, (await tier.published()).manifest.snapshot?.base)
+    const tools = new TestTools(tier)
+    assert.deepEqual((await tools.restore()).problems, [])
+    const next = await tools.start()
+    await checkOwner(next, bodies)
+    assert.deepEqual([await next.bodies('compacted'), tier.problems, next.problems], [kept, [], []])
+  })
+
+  it('restores the history and the log on request if that spare is lost too', async () => {
+    const { bodies, tier } = await filled()
+    await stop(tier)
+    const base = (await tier.published()).manifest.snapshot?.base ?? ''
+    for (const key of [base, spareKeyOf(base)]) lose(tier, key)
+    const tools = new TestTools(tier)
+    await assert.rejects(tools.restore(), /has no spare.*--accept-damage/)
+    await tools.restore({ acceptsDamage: true })
+    await checkOwner(await tools.start(), bodies)
   })
 
   it('needs the key of the users, and gives them to the NameServer above a member too', async () => {
@@ -253,10 +279,42 @@ describe('a lost volume', () => {
     await checkOwner(await tools.start(), bodies)
   })
 
-  it('makes a restore name its members, and a take-over use the list of an older store', async () => {
+  it('is replaced by a restore, from a spare that a sweep has written again', async () => {
+    const { bodies, tier, volume } = await withVolume()
+    lose(tier, spareKeyOf(volume.object ?? ''))
+    await tier.checkSwept()
+    await stop(tier)
+    lose(tier, volume.object)
+    const tools = new TestTools(tier)
+    assert.deepEqual([(await tools.restore()).problems, tier.problems], [[], []])
+    await checkOwner(await tools.start(), bodies)
+  })
+
+  for (const hasOwner of [true, false])
+    it(`keeps the other members if one is lost too, ${hasOwner ? 'with' : 'without'} its owner`, async () => {
+      const { bodies, tier, volume } = await withVolume()
+      const [first, ...others] = volume.members ?? []
+      for (const each of [volume, first]) lose(tier, each?.object)
+      if (hasOwner) {
+        await tier.clock.advance(180_000)
+        const usable = tier.store.segments.all
+          .filter(({ name }) => name !== volume.name)
+          .flatMap((each) => each.members ?? each)
+        for (const { name } of others) assert.ok(usable.some((each) => each.name === name))
+        await assert.rejects(tier.bodies('orders'), { kind: 'busy' })
+      }
+      await stop(tier)
+      const tools = new TestTools(tier)
+      await assert.rejects(tools.restore(), /are lost: orders\/0 from offset 0 to 2\. /)
+      await tools.restore({ acceptsDamage: true })
+      await checkOwner(await tools.start(), bodies.slice(3))
+    })
+
+  it('without a spare makes a restore name its members, and a take-over use the list of an older store', async () => {
     const { copy, tier, volume } = await withVolume()
     await stop(tier)
     lose(tier, volume.object)
+    lose(tier, spareKeyOf(volume.object ?? ''))
     const { problems } = await new TestTools(tier).restore({ acceptsDamage: true, isDryRun: true })
     assert.deepEqual(
       problems.join().match(/objects\/\d+-segment-\w+/g),

@@ -7,6 +7,7 @@ import type { ManifestEntry } from '../../store/segments/manifest.ts'
 import type { Segment } from '../../store/segments/run.ts'
 import { ObjectFault, orFault, readDocument } from '../format/manifest-log.ts'
 import { checkSegment } from '../format/segment-check.ts'
+import { readSpare, spareKeysOf } from '../format/spares.ts'
 import { keysOf, type Published, type Snapshot, type SnapshotBase } from '../format/tier-manifest.ts'
 import { type BrokerFolder, findFolders, type OpenFolder } from './broker-folders.ts'
 import { archiveGapsIn, overlapsIn } from './layout-faults.ts'
@@ -82,8 +83,11 @@ class Verification {
       fault === undefined
         ? []
         : [`${fault}. If its broker cannot write, stop it and run: ternmq tier take-over`]
-    if (read instanceof ObjectFault) problems.push(`${read.finding}, so the snapshot cannot be restored`)
-    const published = manifest && { manifest, history, base: read instanceof ObjectFault ? undefined : read }
+    const base =
+      read instanceof ObjectFault ? snapshot && (await readSpare<SnapshotBase>(bucket, snapshot.base)) : read
+    if (read instanceof ObjectFault)
+      problems.push(`${read.finding}, so a restore ${base ? 'needs its spare' : 'is incomplete'}`)
+    const published = manifest && { manifest, history, base }
     const needed = published ? await this.#checkSegments(objects, published, problems) : new Set()
     if (snapshot) pushAll(problems, await this.#checkSnapshot(objects, snapshot))
     const all = [...objects.sizes].map(([key, bytes]) => ({ key, bytes }))
@@ -120,7 +124,11 @@ class Verification {
     ]
     for (const fault of new Set(faults)) problems.push(`${bucket.url}/${fault}`)
     const members = segmentsOf(results).flatMap((segment) => segment.members ?? [])
-    return new Set([...keysOf(published), ...members.flatMap(({ object }) => object ?? [])])
+    return new Set([
+      ...keysOf(published),
+      ...spareKeysOf(published),
+      ...members.flatMap(({ object }) => object ?? []),
+    ])
   }
 
   async #checkSegment(

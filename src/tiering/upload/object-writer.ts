@@ -2,6 +2,7 @@ import { type Bucket, bodyOf } from '../../base/bucket.ts'
 import type { Random } from '../../base/host.ts'
 import { longCrc32 } from '../../protocol/bytes/long-crc32.ts'
 import { encodeDocument } from '../format/document.ts'
+import { writeSpare } from '../format/spares.ts'
 import { type ObjectKind, objectKeyOf, type StoredObject } from '../format/tier-manifest.ts'
 
 const CHUNK_BYTES = 1024 * 1024
@@ -33,6 +34,13 @@ export class ObjectWriter {
   async document(value: unknown): Promise<string> {
     const key = this.#newKey('list')
     await this.#bucket.put(key, bodyOf(encodeDocument(value)))
+    return key
+  }
+
+  /** Like `document`, and writes its spare too. */
+  async sparedDocument(value: unknown): Promise<string> {
+    const key = await this.document(value)
+    await writeSpare(this.#bucket, key, value)
     return key
   }
 

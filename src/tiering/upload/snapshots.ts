@@ -78,7 +78,7 @@ export class Snapshots {
     )
     if (facts !== this.#last?.base || JSON.stringify(copies) !== JSON.stringify(this.#last.base.copies)) {
       const base = { ...facts, copies }
-      this.#last = { base, logStart, key: await writer.document(base) }
+      this.#last = { base, logStart, key: await writer.sparedDocument(base) }
     }
     const log = { ...head.log, pieces: archive.pieces, tail: tailPart && (await markOf(tail, tailPart)) }
     return { snapshot: { ...head, log, files: files.files, base: this.#last.key }, base: this.#last.base }

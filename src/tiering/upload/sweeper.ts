@@ -4,6 +4,7 @@ import type { Clock } from '../../base/host.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import { MemberKeys } from '../format/member-keys.ts'
+import { spareKeyOf, spareKeysOf, writeMissingSpares } from '../format/spares.ts'
 import { epochOf, numberOf, type Published, type TierManifest } from '../format/tier-manifest.ts'
 
 const DELETES = 8
@@ -51,7 +52,7 @@ export class Sweeper {
       const needed = await this.#members.neededBy(published).catch(this.#failed)
       if (!needed) return
       this.lost = new Set([...listing.expected].filter((key) => needed.has(key) && !listing.keys.has(key)))
-      for (const key of unpublished()) needed.add(key)
+      for (const key of unpublished()) needed.add(key).add(spareKeyOf(key))
       const unneeded = [...listing.keys].filter((key) => !needed.has(key) && isOld(key, published.manifest))
       this.#begin(this.#delete(unneeded))
     } else if (clock.monoMs() - this.#listedMs >= Math.min(settings.deleteDelayMs / 2, PAUSE_MS_MAX)) {
@@ -63,7 +64,10 @@ export class Sweeper {
   async #list(published: Published): Promise<void> {
     const expected = await this.#members.neededBy(published)
     const listed = await this.#parts.bucket.list('')
-    this.#listing = { expected, keys: new Set(listed.map(({ key }) => key)) }
+    const keys = new Set(listed.map(({ key }) => key))
+    for (const key of spareKeysOf(published)) expected.delete(key)
+    this.#listing = { expected, keys }
+    await writeMissingSpares(this.#parts.bucket, published, keys)
   }
 
   async #delete(unneeded: readonly string[]): Promise<void> {

@@ -1,0 +1,51 @@
+// A volume and the base of a snapshot say what other objects mean. So a second object, the spare, repeats that.
+import { type Bucket, bodyOf } from '../../base/bucket.ts'
+import { encodeDocument } from './document.ts'
+import { ObjectFault, orFault, readDirectory, readDocument } from './manifest-log.ts'
+import type { HistoryEntry, Published, Snapshot, SnapshotBase } from './tier-manifest.ts'
+
+export function spareKeyOf(key: string): string {
+  return key.replace(/-(list|volume)-/, '-spare-')
+}
+
+/** The spares of a manifest. A bucket can lack them until the next sweep. */
+export function spareKeysOf({ base, history, manifest: { snapshot } }: Published): string[] {
+  const volumes = [...history, ...(base?.segments?.segments ?? [])].flatMap(({ object }) =>
+    object?.includes('-volume-') ? object : [],
+  )
+  return [...volumes, ...(snapshot ? [snapshot.base] : [])].map(spareKeyOf)
+}
+
+/** Its content never changes, so it may be written twice. @param key of the original */
+export async function writeSpare(bucket: Bucket, key: string, value: unknown): Promise<void> {
+  await bucket.put(spareKeyOf(key), bodyOf(encodeDocument(value)))
+}
+
+export async function writeMissingSpares(
+  bucket: Bucket,
+  { base, history, manifest: { snapshot } }: Published,
+  listed: ReadonlySet<string>,
+): Promise<void> {
+  const lacksSpare = ({ object }: HistoryEntry): boolean =>
+    object.includes('-volume-') && !listed.has(spareKeyOf(object))
+  if (base && snapshot && !listed.has(spareKeyOf(snapshot.base)))
+    await writeSpare(bucket, snapshot.base, base)
+  for (const entry of history.filter(lacksSpare)) {
+    const read = await orFault(readDirectory(bucket, entry.object, entry))
+    if (!(read instanceof ObjectFault)) await writeSpare(bucket, entry.object, read.directory)
+  }
+}
+
+/** @returns undefined if it is lost too */
+export async function readSpare<Value>(bucket: Bucket, key: string): Promise<Value | undefined> {
+  const read = await orFault(readDocument<Value>(bucket, spareKeyOf(key)))
+  return read instanceof ObjectFault ? undefined : read
+}
+
+/** @throws BucketError */
+export async function readBase(bucket: Bucket, { base }: Snapshot): Promise<SnapshotBase> {
+  const read = await orFault(readDocument<SnapshotBase>(bucket, base))
+  const found = read instanceof ObjectFault ? await readSpare<SnapshotBase>(bucket, base) : read
+  if (!found) throw read
+  return found
+}
