@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { ConsumeProgress } from '../broker/admin/consume-progress.ts'
 import { storeInfo } from '../broker/admin/runtime-info.ts'
 import { TierChecks } from '../broker/reports/tier-checks.ts'
 import { tierInfoOf } from '../protocol/body/tier-reports.ts'
@@ -18,6 +19,16 @@ describe('the reports of a broker with a bucket', () => {
     assert.deepEqual(tier.status.requests, requests)
     assert.equal(sizes.largest(1)[0]?.topic, 'filler')
     assert.equal(all.deadBytes, 0)
+  })
+
+  it('give the doctor the age of a backlog during an outage', async () => {
+    const tier = new TestTier()
+    const sentMs = tier.clock.nowMs()
+    await tier.send('T', 10)
+    await tier.offload()
+    tier.setOutage(true)
+    const [span] = await tier.done(new ConsumeProgress(tier.broker).timeSpans('g', 'T'))
+    assert.deepEqual([span?.minTimeStamp, span?.delayTime], [sentMs, tier.clock.nowMs() - sentMs])
   })
 
   it('name what stays on the disk', async (t) => {

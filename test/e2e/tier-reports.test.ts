@@ -57,6 +57,7 @@ describe('tools and tiered storage (TERN_CHECK_TIER)', () => {
     const { text: page } = await metricsPage(broker)
     assert.match(page, /^ternmq_topic_remote_bytes.*"orders".* 92\d{4}$/m)
     assert.match(page, /^rocketmq_consumer_lag_latency_milliseconds.*"orders".* [1-9]\d*$/m)
+    assert.match(await doctor(cli), /backlog of group g: grows/)
     assert.equal(reads.mock.callCount(), 0)
   })
 

@@ -305,8 +305,8 @@ export class ConsumeProgress {
     const next =
       offsets.find(group, messageQueue.topic)?.get(messageQueue.queueId) ?? queries.min(messageQueue)
     const view = views.at(messageQueue, views.lagScopeOf(group))
-    const minTimeStamp = (await view?.storedMsFrom()) ?? -1
-    const nextMs = await view?.storedMsFrom(next)
+    const minTimeStamp = (await view?.roughMsFrom()) ?? -1
+    const nextMs = await view?.roughMsFrom(next)
     return {
       messageQueue,
       minTimeStamp,

@@ -202,6 +202,14 @@ export class QueueView {
     return first ? first.storeTimestampMs : this.storedMsFrom(next)
   }
 
+  /** Like `storedMsFrom`, for reports. It estimates the time of a remote record. */
+  roughMsFrom(offset = 0): Promise<number | undefined> {
+    const from = Math.max(offset, this.start)
+    return this.#rangeFrom(from)
+      ? this.storedMsFrom(from)
+      : this.#parts.store.search.roughMsAt(this.queue, from)
+  }
+
   /** Like `AsyncLookup.offsetByTime`, for a time that a client has named. */
   async offsetAt(askedMs: number, boundary: TimeBoundary = 'LOWER'): Promise<number> {
     const { search, time } = this.#parts.store
