@@ -1,15 +1,17 @@
 import { basename, dirname, resolve } from 'node:path'
-import { backupOf, readFile } from '../base/atomic-file.ts'
+import { backupOf } from '../base/atomic-file.ts'
 import type { Disk, File, Host } from '../base/host.ts'
 import { sideBySide } from '../base/side-by-side.ts'
 import { TwinnedFile } from '../base/twinned-file.ts'
 import { RESTORED_FILE } from '../broker/replication/log-takeover.ts'
 import { CLAIM_KEY, newClaimTable } from '../broker/tier/tier-state.ts'
 import { offsetName, writeAll } from '../store/files/file-sequence.ts'
+import { HandlePool } from '../store/files/handle-pool.ts'
 import { logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
 import { ManifestFile } from '../store/segments/manifest-file.ts'
 import { OfflineSegments } from '../store/segments/offline-segments.ts'
-import { RUNS_FOLDER, runsPath, secondRunsPath } from '../store/segments/segment-files.ts'
+import { RUNS_FOLDER } from '../store/segments/segment-files.ts'
+import { SegmentFolder } from '../store/segments/segment-folder.ts'
 import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-settings.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import type { Job } from './job.ts'
@@ -186,11 +188,17 @@ export class RestoreRun {
       const dir = saved.path.startsWith(RUNS_FOLDER.pattern) ? settings.rootDir : dirs.reduce(emptier)
       await this.#writeFile(disk, saved, `${dir}/${saved.path}`)
     })
-    await sideBySide(list.segments, this.#source.streams, async ({ name }) => {
-      const sealed = readFile(disk, secondRunsPath(settings.rootDir, name))
-      if (sealed)
-        await writing(disk, runsPath(settings.rootDir, name), async (file) => writeAll(file, sealed, 0))
-    })
+    // a start would report a missing copy of a directory as damage
+    const handles = new HandlePool(disk, 1)
+    try {
+      const folder = new SegmentFolder({ disk, log: this.#host.log }, settings, handles)
+      for (const entry of list.segments) {
+        folder.copyDirectory(entry)
+        await this.#job.breathe()
+      }
+    } finally {
+      handles.closeAll()
+    }
     const written = new OfflineSegments(disk, settings, { entries: list.segments })
     written.close()
     const file = new ManifestFile(disk, settings.rootDir)
