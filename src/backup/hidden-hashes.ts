@@ -9,7 +9,7 @@ import { crc32Of } from '../protocol/bytes/crc32.ts'
 import { contentOf, type OpenFile } from './state-files.ts'
 
 export const KEY_NAME = 'secret.key'
-/** Replaces a hash whose key is missing. No password matches it. */
+/** Replaces a hash that a restore cannot decrypt. No password matches it. */
 const LOST = 'lost'
 const MARK = '$key$'
 /** Without inner credentials, anybody can open the users of a catalogue. */
@@ -51,7 +51,7 @@ export function* hidingHashes(
   const hidden = yield* replacing(path, content, HASH, (hash) => {
     if (box) return MARK + box.sealStably(hash)
     problem = `${path} is copied without its password hashes, because ${keyPath} is missing or damaged. Start the broker again`
-    return LOST
+    return `${MARK}encrypted_without_any_key`
   })
   return { content: hidden, problem }
 }
@@ -63,6 +63,16 @@ export function showingHashes(
   open: (sealed: string) => string | undefined,
 ): Steps<Buffer> {
   return replacing(path, content, HIDDEN, (text) => open(text.slice(MARK.length)) ?? LOST)
+}
+
+/** @param lines texts of the broker's journals */
+export function hasHiddenHashes(
+  { journalKind }: { readonly journalKind: string },
+  content: Buffer | undefined,
+  lines: readonly Buffer[],
+): boolean {
+  if (!JOURNAL_KINDS.includes(journalKind)) return false
+  return content?.includes(MARK) || lines.some((line) => isLineOf(journalKind, line) && line.includes(MARK))
 }
 
 function boxOf(key: OpenFile | undefined): Pick<SecretBox, 'sealStably'> | undefined {

@@ -2,6 +2,7 @@ import { SecretBox } from '../auth/secret-box.ts'
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
+import { sideBySide } from '../base/side-by-side.ts'
 import { runToEnd } from '../base/steps.ts'
 import { canHaveHashes, KEY_NAME, keyFolderOf, showingHashes } from './hidden-hashes.ts'
 import type { SourceFile, SourceStore } from './restore-source.ts'
@@ -43,9 +44,11 @@ export async function withKeys(host: Host, store: SourceStore, order: KeyOrder):
   for (const folder of USER_FOLDERS) {
     const own = files.filter(({ path }) => path.startsWith(folder))
     if (own.some(({ path }) => path === folder + KEY_NAME)) continue
-    const loaded: Loaded[] = []
-    for (const file of files)
-      if (canHaveHashes(file.path) && keyFolderOf(file.path) === folder) loaded.push(await load(file))
+    const loaded = await sideBySide(
+      files.filter(({ path }) => canHaveHashes(path) && keyFolderOf(path) === folder),
+      1,
+      load,
+    )
     const sealed = loaded.flatMap(sealedIn)
     if (sealed.length === 0) continue
     const key = keys.find(({ box }) => sealed.some((text) => opened(box, text) !== undefined))

@@ -1,3 +1,4 @@
+import { hasHiddenHashes } from '../backup/hidden-hashes.ts'
 import { Job } from '../backup/job.ts'
 import { type Bucket, BucketError } from '../base/bucket.ts'
 import { MqError } from '../base/errors.ts'
@@ -5,11 +6,12 @@ import { runToEnd } from '../base/steps.ts'
 import { waitUntil } from '../base/wait-until.ts'
 import type { Broker } from '../broker/broker.ts'
 import { textsOf } from '../broker/metadata/journal-lines.ts'
+import { isLineOf } from '../broker/metadata/metadata.ts'
 import { EPOCHS_FILE } from '../replication/epochs.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
 import { FORMAT_FILE } from '../store/store-format.ts'
-import { readDocument } from './format/manifest-log.ts'
-import type { Snapshot, SnapshotBase } from './format/tier-manifest.ts'
+import { readBase } from './format/spares.ts'
+import type { Snapshot } from './format/tier-manifest.ts'
 import { fileContent, type Objects, pieceContent } from './tools/object-contents.ts'
 
 const COMPARED_BYTES = 4096
@@ -70,19 +72,31 @@ export class ArchivedRest {
   }
 
   async #takeTables(areNewer: boolean): Promise<void> {
-    const { tableCopies, tables } = this.#broker
-    const { deletedTopics } = await readDocument<SnapshotBase>(this.#objects.bucket, this.#snapshot.base)
+    const { host, tableCopies, tables } = this.#broker
+    const { deletedTopics } = await readBase(this.#objects.bucket, this.#snapshot)
     const isJournal = (path: string): boolean => path.startsWith(JOURNAL_FOLDER.pattern)
     const paths = new Set(tables.map(({ fileName }) => `config/${fileName}`))
     const files = await this.#read((path) => areNewer && (paths.has(path) || isJournal(path)))
+    const lines = [...files.keys()]
+      .filter(isJournal)
+      .sort()
+      .flatMap((path) => [...textsOf(files.get(path) as Buffer)])
+    // only the master had their key
+    const kept = tables.filter((table) =>
+      hasHiddenHashes(table, files.get(`config/${table.fileName}`), lines),
+    )
+    for (const { fileName } of kept) {
+      files.delete(`config/${fileName}`)
+      host.log.warn(
+        { table: fileName },
+        'keeping this table with password hashes; repeat the changes that this slave has missed',
+      )
+    }
     runToEnd(
       tableCopies.takeSaved({
         deletions: new Map(deletedTopics),
         contentOf: (fileName) => files.get(`config/${fileName}`),
-        lines: [...files.keys()]
-          .filter(isJournal)
-          .sort()
-          .flatMap((path) => [...textsOf(files.get(path) as Buffer)]),
+        lines: lines.filter((line) => !kept.some(({ journalKind }) => isLineOf(journalKind, line))),
       }),
     )
   }

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { connect as connectAmqp } from 'amqplib'
+import { connectAsync } from 'mqtt'
 import { SharedSeal } from '#ternmq/auth/shared-seal.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { connect } from '#ternmq/client/index.ts'
@@ -42,7 +43,7 @@ function checkSecrets(dir: string, keys: readonly string[]): void {
   for (const path of filesIn(dir)) {
     const content = readFileSync(path)
     const text = `${content}${JSON.stringify(decodeDocument(content))}`
-    assert.doesNotMatch(text, /-secret|PRIVATE KEY/, path)
+    assert.doesNotMatch(text, /-secret|PRIVATE KEY|\$7\$1000/, path)
     for (const key of keys) assert.ok(!text.includes(readFileSync(key, 'utf8').trim()), path)
     for (const [sealed] of text.matchAll(/\b\w{8}:gcm1:[\w+/=]+/g))
       assert.equal(new SharedSeal('').open(sealed), undefined)
@@ -163,6 +164,8 @@ describe('ternmq tier', () => {
     await old.stop()
     await start(next)
     await checkFilled(next, amqpPort)
+    const login = { username: 'sensor', password: 'device-secret', reconnectPeriod: 0 }
+    await (await connectAsync(`mqtt://127.0.0.1:${mqttPort}`, login)).endAsync()
     await next.stop()
 
     assert.match(await run(0, copy, 'restore', backupUrl, '--without-users'), /are left out/)

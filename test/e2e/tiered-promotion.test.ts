@@ -7,6 +7,7 @@ import { TestCli } from '../harness/test-cli.ts'
 import { testFolder } from '../harness/test-end.ts'
 import { TestSystem } from '../harness/test-system.ts'
 
+const HASH = `$6$salt$${'A'.repeat(86)}==`
 const statusOf = ({ system }: GroupBroker) => system?.broker?.tiering?.status()
 const endOf = ({ system }: GroupBroker, topic: string) =>
   system?.broker?.store.queues.existing(topic, 0)?.maxOffset
@@ -24,6 +25,7 @@ async function withLateSlave(t: TestContext) {
     await client.admin.createTopic({ topic, queueCount: 1, brokerName: 'group' })
     for (let i = 0; i < times; i++) await client.producer().send({ topic, body: 'm' })
   }
+  await master.system?.broker?.devices.passwords.change('sensor', () => HASH)
   await send('early', 1)
   await until(() => endOf(slave, 'early') === 1 && statusOf(master)?.role === 'owner')
   await slave.stop()
@@ -50,5 +52,6 @@ it('so does a slave whose settings make it the master', async (t) => {
   const { slave, tier } = await withLateSlave(t)
   await slave.start({ ...tier, brokerRole: 'ASYNC_MASTER', brokerId: '0' })
   assert.equal(endOf(slave, 'late'), 3)
+  assert.equal(slave.system?.broker?.devices.passwords.get('sensor'), HASH)
   await until(() => statusOf(slave)?.role === 'owner')
 })
