@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { whenLoaded } from '../../base/not-loaded.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -8,7 +9,7 @@ import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import { lastWhole } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { querySegments } from '../../store/segments/key-query.ts'
+import { type QueryBudget, querySegments } from '../../store/segments/key-query.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import type { Producers } from '../producers/producers.ts'
 import type { TopicRetention } from '../retention/topic-retention.ts'
@@ -23,6 +24,9 @@ const UNIQUE_QUERY_COUNT_MAX = 32
 
 /** Additional index entries to read, because other keys may have the same hash. */
 const COLLISIONS_MAX = 64
+
+/** Results that are loaded from the bucket at a time. */
+const REMOTE_READS = 16
 
 /**
  * Maximum size of all messages in a response, well below the maximum frame size. The first message
@@ -47,7 +51,7 @@ interface KeyQuery {
   /** Whether to find messages before the start of their queue too. Not for results that a client gets. */
   readonly includesDeleted?: boolean
   /** See `querySegments`. */
-  readonly onIncomplete?: (untilMs: number, error?: unknown) => void
+  readonly onIncomplete?: QueryBudget['onIncomplete']
 }
 
 /** Finds single messages by log offset or by key. Of Kafka's transactions it finds the committed records only. */
@@ -151,7 +155,7 @@ export class MessageQuery {
 
   /** The log offsets of the records that may have the key. */
   async #offsetsWith(query: KeyQuery, countMax: number): Promise<Iterable<number>> {
-    const { index, search, segments, tier } = this.#store
+    const { clock, index, search, segments, tier } = this.#store
     if (!index) throw new MqError('notFound', 'the broker has no message index (messageIndexEnable is off)')
     if (countMax === 0) return []
     // the search of the segments finds these, within its budget
@@ -163,7 +167,7 @@ export class MessageQuery {
     const sorted = await querySegments(
       segments,
       { ...query, countMax: countMax + COLLISIONS_MAX },
-      query.onIncomplete,
+      query.onIncomplete && { clock, onIncomplete: query.onIncomplete },
     )
     pushAll(hits, sorted)
     if (sorted.length > 0) hits.sort((one, other) => other.physicalOffset - one.physicalOffset)
@@ -171,6 +175,10 @@ export class MessageQuery {
     const positions = new Map(hits.map(({ physicalOffset }) => [physicalOffset, physicalOffset]))
     for (const { physicalOffset, position } of sorted)
       if (search.hasLeftLog(physicalOffset)) positions.set(physicalOffset, position)
+    // fills the cache: one by one, the requests for many results would outlast the client's timeout
+    const remote = [...positions.values()].slice(0, countMax).filter(mayBeRemote)
+    if (remote.length > 1)
+      await sideBySide(remote, REMOTE_READS, async (position) => void (await search.storedAt(position)))
     return positions.values()
   }
 

@@ -1,5 +1,7 @@
-import { isBusy } from '../../base/errors.ts'
-import { pushAll } from '../../base/lists.ts'
+import { isBusy, MqError } from '../../base/errors.ts'
+import type { Clock } from '../../base/host.ts'
+import { inTime } from '../../base/in-time.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import { indexHash, topicKeyHash, topicTagHash } from '../index/index-keys.ts'
@@ -10,10 +12,20 @@ import { storedKeysOf } from './segment-keys.ts'
 import type { Segments } from './segments.ts'
 import { leavesOf } from './volume.ts'
 
-/** Segments in the bucket that are searched at a time. */
-const SEARCHES = 16
-/** Segments and blocks in the bucket that one query of a client may read. */
-const BUDGET = 256
+/** Segments in the bucket that are searched at a time. Consumers and uploads keep half of the connections. */
+const SEARCHES = 32
+/**
+ * RocketMQ's Java client waits 18 s, and reports "no message" after a timeout and after any error (MQAdminImpl).
+ * Our tools wait 15 s. The rest of that time is for reading the messages.
+ */
+const BUDGET_MS = 10_000
+
+/** Limits the time for which a query reads the bucket. */
+export interface QueryBudget {
+  readonly clock: Clock
+  /** Called with the store time up to which the bucket may have further hits, and its error if it has failed. */
+  readonly onIncomplete: (untilMs: number, error?: unknown) => void
+}
 
 interface SegmentHit extends IndexHit {
   /** Finds the record in its segment. That of a batch's first message does not, if the run begins after it. */
@@ -26,6 +38,8 @@ type Period = Pick<Run, 'firstStoredMs' | 'lastStoredMs'>
 interface Leaf extends Period {
   readonly leaf: Segment
   readonly segment: Segment
+  /** Of `segment`. It changes when records move to another one. */
+  readonly runCount: number
 }
 
 /** A block that may have the key. */
@@ -35,63 +49,87 @@ interface Candidate extends Period {
 
 /**
  * Like `IndexService.query`, for the records in segments.
- * @param onIncomplete called with the store time up to which the bucket may have further hits, and its error if it has failed.
- *   Without it, the search has no budget: it is complete, or it fails
+ * @param budget without one, the search is complete, or it fails
  */
 export async function querySegments(
   segments: Segments,
   query: IndexQuery,
-  onIncomplete?: (untilMs: number, error?: unknown) => void,
+  budget?: QueryBudget,
 ): Promise<SegmentHit[]> {
-  const search = new KeyQuery(segments, query, onIncomplete ? BUDGET : Number.POSITIVE_INFINITY)
-  if (!(await search.run())) return querySegments(segments, query, onIncomplete)
-  if (search.error && !onIncomplete) throw search.error
-  if (search.unreadMs !== undefined) onIncomplete?.(search.unreadMs, search.error)
-  return search.hits
+  const search = new KeyQuery(segments, query, budget?.clock)
+  const unread = await search.run()
+  if (search.error && !budget) throw search.error
+  if (unread) budget?.onIncomplete(Math.min(unread.lastStoredMs, query.endMs), search.error)
+  // reads that have outlasted the budget can still add hits
+  return [...search.hits]
 }
 
 class KeyQuery {
   readonly hits: SegmentHit[] = []
-  unreadMs: number | undefined
   error: unknown
   readonly #segments: Segments
   readonly #query: IndexQuery
   readonly #hash: number
-  #budget: number
+  readonly #deadline: { readonly clock: Clock; readonly atMs: number } | undefined
+  /** By name, which a segment keeps in a volume. */
+  readonly #searched = new Set<string>()
+  #skipsRemote = false
+  #hasMoved = false
 
-  constructor(segments: Segments, query: IndexQuery, budget: number) {
+  /** @param clock set if the query has a budget */
+  constructor(segments: Segments, query: IndexQuery, clock: Clock | undefined) {
     const topicHash = topicKeyHash(query.topic)
     this.#segments = segments
     this.#query = query
-    this.#budget = budget
+    this.#deadline = clock && { clock, atMs: clock.monoMs() + BUDGET_MS }
     this.#hash = indexHash(javaHashCode(query.key, query.isTag ? topicTagHash(topicHash) : topicHash))
   }
 
-  /** @returns false if records may have moved to a new segment meanwhile */
-  async run(): Promise<boolean> {
+  /** Repeats itself for the new segments if records have moved meanwhile. @returns the newest part that it has left out */
+  async run(): Promise<Period | undefined> {
     const leaves = newestFirst(this.#leaves())
-    const runCounts = new Map(leaves.map(({ segment }) => [segment, segment.named.length]))
-    for (let at = 0; at < leaves.length; ) {
-      const step = leaves.slice(at, at + (leaves[at]?.leaf.isRemote ? SEARCHES : 1))
-      const wanted = step.filter((each) => this.#admits(each, each.leaf))
-      const found = await Promise.all(
-        wanted.map((each) => this.#candidatesIn(each).catch((error) => this.#failed(each, error))),
-      )
-      if (wanted.some(({ segment }) => segment.named.length !== runCounts.get(segment))) return false
-      for (const [index, each] of wanted.entries())
-        await this.#read(found[index] ?? [], each.leaf).catch((error) => this.#failed(each, error))
-      at += step.length
+    const remote: Leaf[] = []
+    this.#hasMoved = false
+    for (const each of leaves) {
+      if (each.leaf.isRemote) remote.push(each)
+      else await this.#search(each)
     }
-    return true
+    if (remote.length > 0) await this.#inBudget(sideBySide(remote, SEARCHES, (each) => this.#search(each)))
+    return this.#hasMoved ? this.run() : leaves.find((each) => this.#isOpen(each))
   }
 
-  /** The local segments are still searched. */
-  #failed(part: Leaf, error: unknown): undefined {
-    if (!part.leaf.isRemote || !isBusy(error)) throw error
-    this.error = error
-    this.#budget = 0
-    this.#admits(part, part.leaf)
-    return undefined
+  async #inBudget(work: Promise<unknown>): Promise<void> {
+    if (!this.#deadline) return void (await work)
+    const { atMs, clock } = this.#deadline
+    const late = new MqError('timeout', 'the query has used its time')
+    try {
+      await inTime(clock, work, Math.max(atMs - clock.monoMs(), 0), () => late)
+    } catch (error) {
+      if (error !== late) throw error
+      this.#skipsRemote = true
+    }
+  }
+
+  async #search(part: Leaf): Promise<void> {
+    const { leaf, runCount, segment } = part
+    const isSkipped = (): boolean => leaf.isRemote && this.#skipsRemote
+    if (isSkipped() || !this.#isPromising(part)) return
+    try {
+      const candidates = await this.#candidatesIn(part)
+      if (segment.named.length !== runCount) {
+        this.#hasMoved = true
+        return
+      }
+      for (const candidate of newestFirst(candidates)) {
+        if (isSkipped()) return
+        if (this.#isPromising(candidate)) await this.#read(candidate)
+      }
+      this.#searched.add(leaf.name)
+    } catch (error) {
+      if (!leaf.isRemote || !isBusy(error)) throw error
+      this.error = error
+      this.#skipsRemote = true
+    }
   }
 
   #leaves(): Leaf[] {
@@ -105,10 +143,11 @@ class KeyQuery {
         .map((leaf) => ({
           leaf,
           segment,
+          runCount: segment.named.length,
           firstStoredMs: leaf.layout.firstStoredMs,
           lastStoredMs: leaf.layout.lastStoredMs,
         }))
-        .filter((each) => this.#isPromising(each)),
+        .filter((each) => this.#isOpen(each)),
     )
   }
 
@@ -128,13 +167,14 @@ class KeyQuery {
     }))
   }
 
-  async #read(candidates: Candidate[], leaf: Segment): Promise<void> {
+  async #read(candidate: Candidate): Promise<void> {
     const { hits } = this
-    for (const candidate of newestFirst(candidates)) {
-      const range = this.#admits(candidate, leaf) ? await candidate.range() : undefined
-      if (range?.topic !== this.#query.topic) continue
-      for await (const records of this.#segments.reads.records(range))
-        pushAll(hits, hitsIn(records, range.from, this.#isHit))
+    const range = await candidate.range()
+    if (range?.topic !== this.#query.topic) return
+    for await (const records of this.#segments.reads.records(range)) {
+      // a record that has moved is in two of the searched segments
+      const known = new Set(hits.map(({ position }) => position))
+      for (const hit of hitsIn(records, range.from, this.#isHit)) if (!known.has(hit.position)) hits.push(hit)
       hits.sort((one, other) => other.physicalOffset - one.physicalOffset).splice(this.#query.countMax)
     }
   }
@@ -151,12 +191,8 @@ class KeyQuery {
     return firstStoredMs <= endMs && lastStoredMs >= (this.hits[countMax - 1]?.storedMs ?? beginMs)
   }
 
-  /** Whether to read a part of a segment. That counts against the budget. */
-  #admits(part: Period, { isRemote }: Segment): boolean {
-    if (!this.#isPromising(part)) return false
-    if (!isRemote || this.#budget-- > 0) return true
-    this.unreadMs = Math.max(this.unreadMs ?? 0, Math.min(part.lastStoredMs, this.#query.endMs))
-    return false
+  #isOpen(part: Leaf): boolean {
+    return !this.#searched.has(part.leaf.name) && this.#isPromising(part)
   }
 }
 

@@ -104,22 +104,6 @@ describe('a read from the bucket', () => {
     assert.deepEqual([await tier.bodies('a'), tier.status.faults], [sent, []])
   })
 
-  it('ends a query by key at its budget only if the caller learns of that', async () => {
-    const tier = new TestTier({ store: { commitLogFileBytes: 2 ** 18 } })
-    // each queue has its own block
-    const countMax = 260
-    tier.test.topic('a', countMax)
-    for (let queueId = 0; queueId < countMax; queueId++)
-      tier.test.put({ topic: 'a', queueId, properties: { KEYS: 'k' } })
-    await tier.clock.settle()
-    await tier.offload()
-    const query = { topic: 'a', key: 'k', beginMs: 0, endMs: 2 ** 50, countMax }
-    let gaps = 0
-    const some = await querySegments(tier.store.segments, query, () => gaps++)
-    const all = await querySegments(tier.store.segments, query)
-    assert.deepEqual([gaps, some.length < countMax, all.length], [1, true, countMax])
-  })
-
   it('replaces a damaged local file', async () => {
     const tier = new TestTier({
       retention: { fileReservedHours: 2 },

@@ -60,12 +60,11 @@ final class RemotingLane extends Lane {
         return message;
     }
 
-    /** Each query is for another block. Without an end time, it would search only the newest 256 segments. */
+    /** Each query is for another block. */
     void query(int number) throws Exception {
-        long endMs = pull(number + 150).getStoreTimestamp();
-        var byKey = producer.queryMessage(name, "key-" + number, 8, 0, endMs).getMessageList();
+        var byKey = producer.queryMessage(name, "key-" + number, 8, 0, Long.MAX_VALUE).getMessageList();
         check("the query by key", number, byKey.get(0).getBody());
-        var byId = instance().getMQAdminImpl().queryMessageByUniqKey(name, results.get(number + 50).getMsgId(), 0, endMs);
+        var byId = instance().getMQAdminImpl().queryMessageByUniqKey(name, results.get(number + 50).getMsgId(), 0, Long.MAX_VALUE);
         check("the query by id", number + 50, byId.getBody());
         var byOffset = producer.viewMessage(name, results.get(number + 100).getOffsetMsgId());
         check("the query by offset id", number + 100, byOffset.getBody());
