@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { TestProducers } from '../broker/test-kit/test-producers.ts'
+import { ErrorCode } from '../gateways/kafka/codec/error-code.ts'
 import { Fetch } from '../gateways/kafka/fetch/fetch-api.ts'
 import { OffsetForLeaderEpoch } from '../gateways/kafka/fetch/leader-epochs.ts'
 import { ListOffsets, Wanted } from '../gateways/kafka/fetch/list-offsets-api.ts'
@@ -84,6 +85,25 @@ describe('Kafka clients of remote records', () => {
       })
       assert.equal(topics[0]?.partitions[0]?.offset, 70)
     }
+  })
+
+  it('list the first local offset and the last tiered one', async (t) => {
+    const tier = newTier()
+    tier.topic(topic, { 'local.retention.ms': '60000' })
+    await tier.send(topic, 3)
+    const kafka = await TestKafka.open(t, { test: tier.test })
+    const offsets = async (version = 9) => {
+      const partitions = [{ timestamp: Wanted.EARLIEST_LOCAL }, { timestamp: Wanted.LATEST_TIERED }]
+      const { topics } = await kafka.ask(ListOffsets, { topics: [{ topic, partitions }] }, version)
+      return topics[0]?.partitions.map(({ errorCode, offset }) => errorCode || offset)
+    }
+    assert.deepEqual(await offsets(), [0, -1])
+    await tier.offload()
+    await tier.send(topic, 2)
+    assert.deepEqual(await offsets(), [0, 2])
+    await tier.clock.advance(60_000)
+    assert.deepEqual(await offsets(), [3, 2])
+    assert.deepEqual(await offsets(8), [3, ErrorCode.UNSUPPORTED_VERSION])
   })
 
   it('may create a topic with remote.storage.enable=true only at a broker with a bucket', async (t) => {

@@ -85,7 +85,7 @@ export class DueQueues {
     // a value in another source would outlive its tombstone
     if (!isReady || start < queue.localStart) return undefined
     const runs = store.segments.runsOf(queue)
-    const ownFrom = Math.max(start, runs.findLast(({ segment }) => segment.object !== undefined)?.end ?? 0)
+    const ownFrom = Math.max(start, store.sealed.tieredEnd(queue))
     const keepsTombstones = ownFrom > start
     const clean = cleanRunsOf(runs.filter(({ end }) => end > ownFrom))
     // min.compaction.lag.ms was raised

@@ -1,5 +1,6 @@
 import type { Retention } from '../../protocol/body/topic-retention.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
+import type { LocalLimit } from '../../store/retention/keeper.ts'
 
 /** From this feature level on, all stored settings count as adopted. */
 export const ADOPTION_LEVEL = 5
@@ -72,6 +73,14 @@ export function shownRetention(rule: RetentionRule, brokerMs: number): Retention
     isCompacted: isOwn && isCompacted,
     isOwn,
   }
+}
+
+/** Kafka's default of both settings is -2, and -1 means no limit. */
+export function localLimitOf(configs: ReadonlyMap<string, string>): LocalLimit | undefined {
+  const time = configs.get('local.retention.ms')
+  const ms = Number(time) >= -1 ? limitOf(time) : undefined
+  const bytes = limitOf(configs.get('local.retention.bytes'))
+  return ms !== undefined || Number.isFinite(bytes) ? { ms, bytes } : undefined
 }
 
 function limitOf(value: string | undefined): number {

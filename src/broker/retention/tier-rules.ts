@@ -39,7 +39,10 @@ export function tierRulesOf({ policies, sizes, store }: Parts): TierRules {
     isTiered: ({ queueId, topic }: TopicQueue) => (topic === QUEUES_TOPIC ? queueId === 0 : leaves(topic)),
     classOf: (topic, shared = TIERED_CLASS) => {
       if (!leaves(topic)) return undefined
-      return isLarge(topic) ? `${shared} ${topic}` : shared
+      // a file leaves the disk as a whole
+      const { localLimit } = policies.of(topic)
+      if (isLarge(topic) || Number.isFinite(localLimit?.bytes)) return `${shared} ${topic}`
+      return localLimit ? `${shared} local ${localLimit.ms} ms` : shared
     },
   }
 }

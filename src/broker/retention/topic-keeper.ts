@@ -4,7 +4,7 @@ import type { Scope } from '../../base/scope.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { CompactionRound, Keeper, KeepRules, Urgency } from '../../store/retention/keeper.ts'
+import type { CompactionRound, Keeper, KeepRules, LocalLimit, Urgency } from '../../store/retention/keeper.ts'
 import { SEGMENTS, usesSegments } from '../../store/segments/segment-files.ts'
 import type { Producers } from '../producers/producers.ts'
 import { keepRulesOf } from './keep-rules.ts'
@@ -98,6 +98,13 @@ export class TopicKeeper implements Keeper {
 
   rules(): KeepRules {
     return keepRulesOf(this.#parts)
+  }
+
+  localLimits(): ReadonlyMap<string, LocalLimit> {
+    const limits = new Map<string, LocalLimit>()
+    for (const [topic, { localLimit }] of this.#parts.policies.table.all)
+      if (localLimit) limits.set(topic, localLimit)
+    return limits
   }
 
   /** A power loss can take back start offsets, but not the policies that have moved them. */

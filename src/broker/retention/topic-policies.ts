@@ -1,7 +1,14 @@
 import { readInteger, readText } from '../../protocol/json/json-fields.ts'
+import type { LocalLimit } from '../../store/retention/keeper.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
-import { ADOPTABLE, ADOPTION_LEVEL, type RetentionRule, retentionRuleOf } from './retention-rule.ts'
+import {
+  ADOPTABLE,
+  ADOPTION_LEVEL,
+  localLimitOf,
+  type RetentionRule,
+  retentionRuleOf,
+} from './retention-rule.ts'
 
 const DAY_MS = 86_400_000
 
@@ -17,6 +24,8 @@ export interface TopicPolicy extends RetentionRule {
   readonly configs: ReadonlyMap<string, string>
   /** The part of `ADOPTABLE` that was set by TernMQ 0.6.0 or later. Older programs drop this list. */
   readonly adopted: readonly string[]
+  /** How much of its history in a bucket also stays on the disk. Undefined: the broker decides. */
+  readonly localLimit: LocalLimit | undefined
   /** How long a compacted topic keeps a key whose last value is null. */
   readonly tombstoneMs: number
   /** How long it keeps each record, whatever follows. */
@@ -80,6 +89,7 @@ function policyOf(
     configs,
     adopted,
     ...retentionRuleOf(configs, adopted),
+    localLimit: localLimitOf(configs),
     tombstoneMs: numberOf('delete.retention.ms') ?? DAY_MS,
     compactionLagMs: numberOf('min.compaction.lag.ms') ?? 0,
     compactionLagMsMax: numberOf('max.compaction.lag.ms') ?? Number.POSITIVE_INFINITY,

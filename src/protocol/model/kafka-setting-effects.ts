@@ -16,7 +16,10 @@ const SHARED_LOG = none('all topics share the log files')
 const ONE_FORMAT = none('all batches have format 2')
 const NO_REASSIGNMENTS = none('partitions are not reassigned')
 const ALL_TIERED = none('the broker setting tieredStoreUrl turns tiered storage on for all topics')
-const LOCAL_TIME = none('fileReservedTime and the free space decide what stays on the disk')
+const LOCAL_LIMIT: Effect = {
+  kind: 'partial',
+  note: 'applies only with tieredStoreUrl, to records that have left the log that all topics share',
+}
 
 /** A new setting does not compile without its entry. */
 export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
@@ -36,8 +39,8 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'follower.replication.throttled.replicas': NO_REASSIGNMENTS,
     'index.interval.bytes': SHARED_LOG,
     'leader.replication.throttled.replicas': NO_REASSIGNMENTS,
-    'local.retention.bytes': LOCAL_TIME,
-    'local.retention.ms': LOCAL_TIME,
+    'local.retention.bytes': LOCAL_LIMIT,
+    'local.retention.ms': LOCAL_LIMIT,
     'max.compaction.lag.ms': ENFORCED,
     'max.message.bytes': ENFORCED,
     'message.downconversion.enable': ONE_FORMAT,

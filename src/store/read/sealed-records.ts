@@ -44,6 +44,11 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return this.#segments.runsOf(queue).findLast(({ segment }) => segment.isRemote)?.end ?? 0
   }
 
+  /** The offset after the queue's history in the bucket, of which the disk may have a copy; 0 without one. */
+  tieredEnd(queue: ConsumeQueue): number {
+    return this.#segments.runsOf(queue).findLast(({ segment }) => segment.object !== undefined)?.end ?? 0
+  }
+
   /** Estimates the store time of a remote record from its run. Undefined for any other offset. */
   remoteMs(queue: ConsumeQueue, queueOffset: number): number | undefined {
     const run = this.remoteRun(queue, queueOffset)

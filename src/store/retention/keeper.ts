@@ -31,6 +31,8 @@ export interface Keeper {
   liveBytes(): Promise<number>
   /** Returns the present rules. Later changes leave the result as it is. */
   rules(): KeepRules
+  /** The topics that decide themselves how much of their uploaded history stays on the disk. */
+  localLimits(): ReadonlyMap<string, LocalLimit>
   /** Resolves with true when the present rules are durable here and committed in the group; with false after a timeout. */
   whenSettled(): Promise<boolean>
   /**
@@ -53,6 +55,14 @@ export interface Keeper {
   completed(record: RecordScan): RecordScan | undefined
   /** Whether a start or a takeover looks for this record in the log. See `RecordTraces`. */
   isTraced(record: RecordScan, isKept: boolean): boolean
+}
+
+/** Infinity stands for no limit. */
+export interface LocalLimit {
+  /** Undefined: fileReservedTime. */
+  readonly ms: number | undefined
+  /** For each queue. */
+  readonly bytes: number
 }
 
 /** `asked`: an operator wants all space that can be freed. */

@@ -1,5 +1,5 @@
 import type { Host } from '../../base/host.ts'
-import type { Run } from '../segments/run.ts'
+import type { Run, Segment } from '../segments/run.ts'
 import type { SortedStore } from './file-sorter.ts'
 import type { KeepRules } from './keeper.ts'
 import type { Pressure } from './reclaim-plan.ts'
@@ -50,17 +50,39 @@ export class TierSpace {
     return []
   }
 
-  /** Deletes the files that the bucket has: after fileReservedTime, and the oldest ones while the disk fills. */
+  /** Deletes the files that the bucket has: those that no topic keeps, and then the oldest ones while the disk fills. */
   async evict(isFilling: () => boolean): Promise<void> {
-    const { host, store } = this.#parts
-    const { segments, settings, tier } = store
+    const { store } = this.#parts
+    const { segments, tier } = store
     if (!tier) return
-    const oldMs = host.clock.nowMs() - reservedMsOf(settings.retention)
     const uploaded = segments.local.filter(({ object }) => object !== undefined)
-    for (const segment of uploaded.sort((one, other) => one.logEnd - other.logEnd)) {
-      const isOld = segment.layout.lastStoredMs <= oldMs
-      if (!store.isOpen || !(isOld || isFilling())) return
+    const due = this.#dueAmong(uploaded.sort((one, other) => one.logEnd - other.logEnd))
+    for (const segment of new Set([...due, ...uploaded])) {
+      if (!store.isOpen || !(due.has(segment) || isFilling())) return
       await segments.remote.evict(segment)
     }
+  }
+
+  /** @param uploaded oldest first, as is the result */
+  #dueAmong(uploaded: readonly Segment[]): Set<Segment> {
+    const { keeper, segments, settings } = this.#parts.store
+    const [nowMs, reservedMs] = [this.#parts.host.clock.nowMs(), reservedMsOf(settings.retention)]
+    const isOld = ({ layout }: Segment, ms = reservedMs): boolean => layout.lastStoredMs <= nowMs - ms
+    const limits = keeper?.localLimits()
+    if (!limits?.size) return new Set(uploaded.filter((segment) => isOld(segment)))
+    // queues share their files, so they share their limits. Otherwise a quiet queue would keep all files
+    const leftBytes = new Map<string, number>()
+    for (const [topic, { bytes }] of limits) leftBytes.set(topic, bytes * segments.queueIdsOf(topic).length)
+    const due: Segment[] = []
+    for (const segment of uploaded.toReversed()) {
+      let isKept = false
+      for (const { bytes, topic } of segment.runs) {
+        const left = leftBytes.get(topic) ?? Number.POSITIVE_INFINITY
+        isKept ||= left > 0 && !isOld(segment, limits.get(topic)?.ms)
+        if (Number.isFinite(left)) leftBytes.set(topic, left - bytes)
+      }
+      if (!isKept) due.push(segment)
+    }
+    return new Set(due.reverse())
   }
 }

@@ -2,7 +2,19 @@ import { defineApi } from '../codec/api.ts'
 import { array, int8, int16, int32, int64, since, string, struct, withDefault } from '../codec/schema.ts'
 
 /** Values of `timestamp` that are no time. */
-export const Wanted = { LATEST: -1, EARLIEST: -2, MAX_TIMESTAMP: -3 } as const
+export const Wanted = {
+  LATEST: -1,
+  EARLIEST: -2,
+  MAX_TIMESTAMP: -3,
+  EARLIEST_LOCAL: -4,
+  LATEST_TIERED: -5,
+} as const
+
+/** The lowest value of `Wanted` that a request may have. */
+export function wantedMinOf(version: number): number {
+  if (version >= 9) return Wanted.LATEST_TIERED
+  return version === 8 ? Wanted.EARLIEST_LOCAL : Wanted.MAX_TIMESTAMP
+}
 
 const wantedPartition = struct({
   partition: int32,
@@ -18,12 +30,11 @@ const listedPartition = struct({
   leaderEpoch: since(4, withDefault(int32, -1)),
 })
 
-/** Newer versions are about tiered storage. */
 export const ListOffsets = defineApi({
   key: 2,
   name: 'ListOffsets',
   versionMin: 1,
-  versionMax: 7,
+  versionMax: 9,
   flexibleSince: 6,
   request: struct({
     replicaId: withDefault(int32, -1),

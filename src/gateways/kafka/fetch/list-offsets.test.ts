@@ -58,7 +58,7 @@ describe('ListOffsets', () => {
       { topic: 'missing', partitions: [{}] },
     ]
     assert.deepEqual(
-      (await kafka.ask(ListOffsets, { topics })).topics.flatMap(({ partitions }) =>
+      (await kafka.ask(ListOffsets, { topics }, 7)).topics.flatMap(({ partitions }) =>
         partitions.map((each) => each.errorCode),
       ),
       [

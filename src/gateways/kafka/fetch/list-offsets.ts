@@ -12,7 +12,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { absenceOf } from '../partitions.ts'
 import { epochAt, epochErrorOf } from './leader-epochs.ts'
-import { ListOffsets, Wanted } from './list-offsets-api.ts'
+import { ListOffsets, Wanted, wantedMinOf } from './list-offsets-api.ts'
 import { partitionView, permittedTopic, searchesOf, unreadableCode } from './readable.ts'
 import { TimeIndex, type TimeSearch } from './time-index.ts'
 
@@ -31,7 +31,7 @@ export class OffsetLister {
     role: 'leader',
     permissions: 'perItem',
     audit: 'none',
-    handle: (request, call) => this.#list(request, call),
+    handle: (request, call) => this.#list(request, call, call.version),
     refuse: ({ topics }, { errorCode }) => ({
       topics: topics.map(({ partitions, topic }) => ({
         topic,
@@ -53,7 +53,11 @@ export class OffsetLister {
     this.#isStopped = true
   }
 
-  async #list({ isolationLevel, topics }: Request, caller: KafkaCaller): Promise<Draft<Response>> {
+  async #list(
+    { isolationLevel, topics }: Request,
+    caller: KafkaCaller,
+    version: number,
+  ): Promise<Draft<Response>> {
     const slices = new WorkSlices(this.#parts.broker.host.clock, 4096)
     const search = { slices, isWanted: () => !this.#isStopped && !caller.connection.isClosed }
     const listed: { topic: string; partitions: Listed[] }[] = []
@@ -66,7 +70,7 @@ export class OffsetLister {
           const found =
             typeof topic === 'number'
               ? { errorCode: topic }
-              : await this.#find(topic, each, isolationLevel, search)
+              : await this.#find(topic, each, { isolationLevel, version }, search)
           if (!search.isWanted()) throw new MqError('shuttingDown', 'the search was given up')
           if (slices.isDue()) await slices.pause()
           return { partition: each.partition, ...found }
@@ -81,7 +85,7 @@ export class OffsetLister {
   async #find(
     partitions: KafkaTopic,
     { currentLeaderEpoch, partition, timestamp }: WantedPartition,
-    isolationLevel: number,
+    { isolationLevel, version }: { readonly isolationLevel: number; readonly version: number },
     search: TimeSearch,
   ): Promise<Listed> {
     const { broker } = this.#parts
@@ -91,7 +95,7 @@ export class OffsetLister {
     const errorCode = epochErrorOf(this.#parts, currentLeaderEpoch)
     if (errorCode !== ErrorCode.NONE) return { errorCode }
     // Kafka's answer to a kind of offset that this version does not have
-    if (timestamp < Wanted.MAX_TIMESTAMP) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+    if (timestamp < wantedMinOf(version)) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     try {
       const view = partitionView(broker, topic, queueId, isolationLevel)
       const listed = async (offset: number): Promise<Listed> => ({
@@ -99,12 +103,19 @@ export class OffsetLister {
         leaderEpoch: await whenLoaded(() => epochAt(broker, view, offset)),
       })
       if (timestamp === Wanted.EARLIEST) return await listed(view.start)
+      const { sealed } = broker.store
+      if (timestamp === Wanted.EARLIEST_LOCAL)
+        return await listed(Math.max(view.start, sealed.remoteEnd(view.queue)))
+      if (timestamp === Wanted.LATEST_TIERED) {
+        const last = sealed.tieredEnd(view.queue) - 1
+        return last < view.start ? {} : await listed(last)
+      }
       // after a start the last stable offset is too low for a while
       if (!view.isReady) await view.whenReady()
       const { end, queue } = view
       if (timestamp === Wanted.LATEST) return await listed(end)
       const sinceMs = timestamp === Wanted.MAX_TIMESTAMP ? await this.#recentMs(view, search) : timestamp
-      const index = this.#indexOf(topic, queue, await broker.store.sealed.searchStart(queue, sinceMs))
+      const index = this.#indexOf(topic, queue, await sealed.searchStart(queue, sinceMs))
       const found = await (timestamp === Wanted.MAX_TIMESTAMP
         ? index.latest(end, search)
         : index.firstSince(timestamp, end, search))
