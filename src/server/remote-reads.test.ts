@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { runToEnd } from '../base/steps.ts'
 import { TestProducers } from '../broker/test-kit/test-producers.ts'
 import { ErrorCode } from '../gateways/kafka/codec/error-code.ts'
 import { Fetch } from '../gateways/kafka/fetch/fetch-api.ts'
@@ -9,6 +10,7 @@ import { kafkaState } from '../gateways/kafka/state/kafka-state.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from '../gateways/kafka/test-kit/test-fetches.ts'
 import { TestKafka } from '../gateways/kafka/test-kit/test-kafka.ts'
 import { configureShare, TestSharer } from '../gateways/kafka/test-kit/test-sharer.ts'
+import { IncrementalAlterConfigs } from '../gateways/kafka/topics/alter-configs.ts'
 import { CreateTopics } from '../gateways/kafka/topics/create-topics.ts'
 import { TestGateway } from '../gateways/rocketmq/test-kit/test-gateway.ts'
 import { unsearchedIn } from '../protocol/body/unsearched.ts'
@@ -104,6 +106,27 @@ describe('Kafka clients of remote records', () => {
     await tier.clock.advance(60_000)
     assert.deepEqual(await offsets(), [3, 2])
     assert.deepEqual(await offsets(8), [3, ErrorCode.UNSUPPORTED_VERSION])
+  })
+
+  it('may turn compaction on only without history in the bucket, as may other admins', async (t) => {
+    const tier = newTier()
+    await tier.send(topic, 3)
+    await tier.offload()
+    await tier.send(topic, 1)
+    const kafka = await TestKafka.open(t, { test: tier.test })
+    const alter = async (value: string) => {
+      const resources = [{ type: 2, name: topic, configs: [{ name: 'cleanup.policy', value }] }]
+      return (await kafka.ask(IncrementalAlterConfigs, { resources })).resources[0]?.errorCode
+    }
+    assert.deepEqual([await alter('compact,delete'), await alter('delete')], [ErrorCode.INVALID_CONFIG, 0])
+    const { topicAdmin, topicRetention, topics } = tier.broker
+    const change = { ...topics.require(topic).config, policy: new Map([['cleanup.policy', 'compact']]) }
+    assert.throws(
+      () => runToEnd(topicAdmin.putting([change])),
+      /queue 0 has messages before offset 3 in tiered/,
+    )
+    topicRetention.deleteRecords(topic, new Map([[0, 3]]))
+    assert.equal(await alter('compact'), 0)
   })
 
   it('may create a topic with remote.storage.enable=true only at a broker with a bucket', async (t) => {

@@ -15,6 +15,7 @@ import { storedMsAt } from '../offsets/stored-time.ts'
 import type { SettingsChange, TopicState } from '../retention/topic-retention.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import { nextMapping } from '../static-topics/mapping-rules.ts'
+import { checkCompactable } from './compactable.ts'
 import { type Changing, isSameTable } from './definitions.ts'
 import type { NextTopic } from './shared-definitions.ts'
 
@@ -215,7 +216,9 @@ export class TopicAdmin {
     mapping: QueueMapping | undefined = this.#broker.mappings.get(wanted.topicName)?.mapping,
   ): NextTopic {
     const config = this.#configOf(wanted, present.config, mapping)
-    return { config, ...this.#broker.topicRetention.settingsAfter(wanted, present) }
+    const settings = this.#broker.topicRetention.settingsAfter(wanted, present)
+    checkCompactable(this.#broker, wanted.topicName, present.configs, settings.configs)
+    return { config, ...settings }
   }
 
   #configOf(

@@ -1,3 +1,4 @@
+import { checkCompactable } from '../../../broker/admin/compactable.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
 import { type AuditItem, configText, groupSubject, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -22,7 +23,14 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import { ResourceType } from './describe-configs.ts'
 import { checkChangeable, requireRight, requireTopic } from './each-item.ts'
-import { checkedConfig, checkedConfigs, checkFulfilled, configOf, ownConfigsOf } from './topic-configs.ts'
+import {
+  asInvalidConfig,
+  checkedConfig,
+  checkedConfigs,
+  checkFulfilled,
+  configOf,
+  ownConfigsOf,
+} from './topic-configs.ts'
 
 export const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
 
@@ -140,6 +148,7 @@ async function alter<Config extends Change>(
     const checked = (before: Configs): Configs => {
       const next = nextOf(configs, before)
       checkFulfilled(parts, next, before)
+      asInvalidConfig(() => checkCompactable(parts.broker, topic.name, before, next))
       return next
     }
     const named = nameOf && configs.map(nameOf)

@@ -30,7 +30,8 @@ export interface ConfigEntry {
   readonly isReadOnly?: boolean
 }
 
-function asInvalidConfig<Result>(check: () => Result): Result {
+/** @throws Refusal instead of an MqError */
+export function asInvalidConfig<Result>(check: () => Result): Result {
   try {
     return check()
   } catch (error) {
