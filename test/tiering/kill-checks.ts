@@ -6,8 +6,9 @@ import type { Verified } from '#ternmq/tiering/tools/verify.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
 import { type Cluster, startCluster } from '../harness/cluster.ts'
 import { eventually, until } from '../harness/eventually.ts'
-import type { TestEnd } from '../harness/test-end.ts'
-import { KillLoad, TOPIC } from './kill-load.ts'
+import { Ending, type TestEnd } from '../harness/test-end.ts'
+import { startProgram } from './java-clients.ts'
+import type { Ask } from './java-program.ts'
 import type { S3Server } from './s3-server.ts'
 import type { Scenarios, Sizes } from './scenarios.ts'
 import { replaceStore, type TierPlace, tierCommand, tierMetric } from './tier-probes.ts'
@@ -21,53 +22,77 @@ const SETTINGS = {
 const RAFT_PART = 1 / 4
 const REPLACEMENT_CYCLES = 8
 
+type Shape = 'single' | 'raft'
+
 interface Scene {
   readonly t: TestEnd
   readonly cluster: Cluster
   readonly place: TierPlace
-  readonly load: KillLoad
+  /** Runs a command of java/Kills.java. */
+  readonly load: Ask
 }
 
-export function killChecks(server: S3Server, { kills }: Sizes): Scenarios {
+export function killChecks(server: S3Server, { kills }: Sizes, run: TestEnd): Scenarios {
   if (kills === 0 || server.kind === 'garage') return {}
   const inGroup = Math.ceil(kills * RAFT_PART)
+  let java: { readonly ending: Ending; readonly load: Ask } | undefined
+  run.after(() => java?.ending.run())
+  const check = async (t: TestEnd, shape: Shape, count: number): Promise<string> => {
+    const ending = java?.ending ?? new Ending()
+    java ??= { ending, load: await startProgram(ending, 'Kills') }
+    try {
+      return await checkKills({ t, load: java.load }, server, shape, count)
+    } catch (error) {
+      // the JVM has ended, or is still sending
+      java = undefined
+      await ending.run()
+      throw error
+    }
+  }
   return {
     [`${kills - inGroup} kills of a lone broker, with replacements`]: (t) =>
-      checkKills(t, server, 'single', kills - inGroup),
-    [`${inGroup} kills in a Raft group, with two owners`]: (t) => checkKills(t, server, 'raft', inGroup),
+      check(t, 'single', kills - inGroup),
+    [`${inGroup} kills in a Raft group, with two owners`]: (t) => check(t, 'raft', inGroup),
   }
 }
 
 async function checkKills(
-  t: TestEnd,
+  { load, t }: Pick<Scene, 'load' | 't'>,
   server: S3Server,
-  shape: 'single' | 'raft',
+  shape: Shape,
   kills: number,
 ): Promise<string> {
   const place = { server, url: server.newUrl() }
   const settings = { ...SETTINGS, tieredStoreUrl: place.url }
-  const cluster = await startCluster({ t, shape, settings, environment: server.environment })
+  const cluster = await startCluster({
+    t,
+    shape,
+    settings,
+    protocols: ['kafka'],
+    environment: server.environment,
+  })
   const client = await cluster.client()
-  await client.admin.createTopic({ topic: TOPIC, queueCount: 4 })
-  const load = new KillLoad(client)
+  for (const topic of ['remoting', 'kafka']) await client.admin.createTopic({ topic, queueCount: 2 })
+  await load(
+    `start ${cluster.namesrv} ${cluster.brokers.map(({ host, ports }) => `${host}:${ports.kafka}`).join()}`,
+  )
   const scene = { t, cluster, place, load }
   let cycle = 1
   try {
     await until(async () => (await tierMetric(await cluster.leader(), 'history_bytes')) > 0)
     for (; cycle <= kills; cycle++) await (shape === 'raft' ? killInGroup : killLone)(scene, cycle)
-    await load.acknowledged()
-    await load.stop()
+    await load('acknowledged')
+    await load('stop')
     return await checkEnd(scene)
   } catch (cause) {
-    await load.stop()
     const logs = cluster.brokers.map(({ address, process }) => `${address}: ${process.tail}`)
     throw new Error([`cycle ${cycle}: ${messageOf(cause)}`, ...logs].join('\n'), { cause })
   }
 }
 
 /** Some lives are long enough for a sweep. */
-async function runForAWhile(load: KillLoad): Promise<void> {
-  await load.acknowledged()
+async function runForAWhile(load: Ask): Promise<void> {
+  await load('acknowledged')
   await pause(randomInt(randomInt(5) === 0 ? 2500 : 500))
 }
 
@@ -80,7 +105,8 @@ async function killLone({ cluster, load, place, t }: Scene, cycle: number): Prom
   const broker = cluster.broker()
   await runForAWhile(load)
   await kill(broker)
-  if (cycle % REPLACEMENT_CYCLES === 0) load.forgetFrom((await replaceStore(t, place, broker)).missingAfterMs)
+  if (cycle % REPLACEMENT_CYCLES === 2)
+    await load(`forget ${(await replaceStore(t, place, broker)).missingAfterMs}`)
   await broker.start()
 }
 
@@ -121,8 +147,8 @@ async function checkEnd({ cluster, load, place, t }: Scene): Promise<string> {
   const { objects, problems } = await verify('--full')
   assert.deepEqual(problems, [])
   const before = await tierMetric(leader, 'transferred_bytes_total', 'get')
-  const count = await load.check(await cluster.client())
+  const counts = await load('check')
   const bytes = (await tierMetric(leader, 'transferred_bytes_total', 'get')) - before
   assert.ok(bytes > 0, 'no message came from the bucket')
-  return `${count} acknowledged messages, ${Math.round(bytes / 2 ** 20)} MiB of them from ${objects} objects`
+  return `${counts} messages acknowledged, ${Math.round(bytes / 2 ** 20)} MiB of them from ${objects} objects`
 }

@@ -3,9 +3,9 @@ import { parseArgs } from 'node:util'
 import { expectExit, print, type Report, runSuite } from '../harness/report.ts'
 import { Ending } from '../harness/test-end.ts'
 import { backlogChecks } from './backlog-checks.ts'
-import { buildClients } from './backlog-clients.ts'
 import { brokerChecks } from './broker-checks.ts'
 import { clientChecks } from './client-checks.ts'
+import { buildClients } from './java-clients.ts'
 import { killChecks } from './kill-checks.ts'
 import { installS3Server, S3_KINDS, type S3Kind, S3Server } from './s3-server.ts'
 
@@ -39,7 +39,7 @@ async function checkWith(kind: S3Kind, report: Report): Promise<void> {
   const ending = new Ending()
   try {
     const server = await S3Server.start(ending, kind)
-    for (const [name, check] of SUITES.flatMap((suite) => Object.entries(suite(server, sizes))))
+    for (const [name, check] of SUITES.flatMap((suite) => Object.entries(suite(server, sizes, ending))))
       if (name.includes(values.only)) await report.check(`${kind}: ${name}`, check)
   } finally {
     await ending.run()

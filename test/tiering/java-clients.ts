@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runTool } from '../harness/run-tool.ts'
 import { type TestEnd, testFolder } from '../harness/test-end.ts'
-import { startJava } from './java-program.ts'
+import { type Ask, startJava } from './java-program.ts'
 
 const DIR = fileURLToPath(new URL('test/tiering/java', import.meta.resolve('ternmq/package.json')))
 const CLASS_PATH = `${DIR}/target/classes:${DIR}/target/lib/*`
@@ -42,16 +42,14 @@ export async function buildClients(): Promise<void> {
   ])
 }
 
-export async function startClients(t: TestEnd, ports: readonly number[]): Promise<Clients> {
+/** Starts a class of java/. */
+export async function startProgram(t: TestEnd, name: string, args: readonly string[] = []): Promise<Ask> {
   await buildClients()
-  const ask = startJava(t, [
-    ...JVM,
-    `-Duser.home=${testFolder(t)}`,
-    '-cp',
-    CLASS_PATH,
-    'Backlog',
-    ...ports.map(String),
-  ])
+  return startJava(t, [...JVM, `-Duser.home=${testFolder(t)}`, '-cp', CLASS_PATH, name, ...args])
+}
+
+export async function startClients(t: TestEnd, ports: readonly number[]): Promise<Clients> {
+  const ask = await startProgram(t, 'Backlog', ports.map(String))
   return async (command) => JSON.parse(await ask(command))
 }
 
