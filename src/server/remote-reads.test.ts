@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '../base/steps.ts'
+import { TopicAdmin } from '../broker/admin/topic-admin.ts'
 import { TestProducers } from '../broker/test-kit/test-producers.ts'
 import { ErrorCode } from '../gateways/kafka/codec/error-code.ts'
 import { Fetch } from '../gateways/kafka/fetch/fetch-api.ts'
@@ -119,10 +120,10 @@ describe('Kafka clients of remote records', () => {
       return (await kafka.ask(IncrementalAlterConfigs, { resources })).resources[0]?.errorCode
     }
     assert.deepEqual([await alter('compact,delete'), await alter('delete')], [ErrorCode.INVALID_CONFIG, 0])
-    const { topicAdmin, topicRetention, topics } = tier.broker
+    const { topicRetention, topics } = tier.broker
     const change = { ...topics.require(topic).config, policy: new Map([['cleanup.policy', 'compact']]) }
     assert.throws(
-      () => runToEnd(topicAdmin.putting([change])),
+      () => runToEnd(new TopicAdmin(tier.broker).putting([change])),
       /queue 0 has messages before offset 3 in tiered/,
     )
     topicRetention.deleteRecords(topic, new Map([[0, 3]]))

@@ -1,64 +1,128 @@
 import { firstIndexAsync } from '../../base/first-index.ts'
+import { sideBySide } from '../../base/side-by-side.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { memberRunsOf } from '../../store/segments/member-runs.ts'
+import { type Run, runIndexFrom } from '../../store/segments/run.ts'
 
-/** Remote records can outlive their retention by this share of it. A queue is searched once in that time. */
-const SLACK_PART = 1 / 100
-const SLACK_MS_MIN = 300_000
+const SEARCHES = 8
+/** A queue is searched at most once in this time, however often passes run. */
+const PAUSE_MS = 15_000
+/** A search also notes the next starts, which saves the requests of later passes. */
+const MARKS_MAX = 32
+const MARK_MS = 1000
 
-/** Further queues wait for a later pass. */
-const WAITING_MAX = 256
+/** All records before the offset were stored before the time. */
+interface Mark {
+  readonly limitMs: number
+  readonly offset: number
+}
+
+/** Where members of a volume begin, with the bytes of its run from there on. */
+interface Cuts {
+  readonly run: Run
+  readonly cuts: readonly { readonly offset: number; readonly bytes: number }[]
+}
+
+/** The searches that a queue waits for. */
+type Searches = Partial<Record<'time' | 'size', () => Promise<void>>>
+
+interface Listener {
+  /** Called when there are new results. */
+  onFound(): void
+  onError(error: unknown): void
+}
 
 /** Finds how far remote records have expired. Whole runs need no request, and the rest is searched in the background. */
 export class RemoteStarts {
   readonly #store: MessageStore
-  readonly #onError: (error: unknown) => void
-  /** All records before the offset were stored before the time. */
-  readonly #found = new WeakMap<ConsumeQueue, { readonly limitMs: number; readonly offset: number }>()
-  /** With the time to search. The first one is under way. */
-  readonly #waiting = new Map<ConsumeQueue, number>()
+  readonly #listener: Listener
+  /** In ascending order. The first one has the time that was searched. */
+  readonly #marks = new WeakMap<ConsumeQueue, readonly Mark[]>()
+  readonly #cuts = new WeakMap<ConsumeQueue, Cuts>()
+  readonly #pausedUntilMs = new WeakMap<ConsumeQueue, number>()
+  readonly #waiting = new Map<ConsumeQueue, Searches>()
+  #isSearching = false
 
-  constructor(store: MessageStore, onError: (error: unknown) => void) {
+  constructor(store: MessageStore, listener: Listener) {
     this.#store = store
-    this.#onError = onError
+    this.#listener = listener
   }
 
   /** An offset before which all records have expired. Undefined if the exact one needs no bucket. */
-  of(queue: ConsumeQueue, retentionMs: number, limitMs: number): number | undefined {
+  of(queue: ConsumeQueue, limitMs: number): number | undefined {
     const { sealed, segments } = this.#store
     const remoteEnd = sealed.remoteEnd(queue)
     const runs = segments.runsOf(queue).filter(({ bytes, end }) => bytes > 0 && end <= remoteEnd)
     const index = runs.findIndex(({ lastStoredMs }) => lastStoredMs >= limitMs)
     const run = runs[index]
     if (!run) return undefined
-    const known = this.#found.get(queue)
-    // the retention may have been raised since
-    const found = known && known.limitMs <= limitMs ? known : { limitMs: 0, offset: 0 }
-    const slackMs = Math.max(retentionMs * SLACK_PART, SLACK_MS_MIN)
-    if (Math.max(run.firstStoredMs, found.limitMs) < limitMs - slackMs) this.#ask(queue, limitMs)
-    return Math.max(runs[index - 1]?.end ?? 0, found.offset)
+    const marks = this.#marks.get(queue) ?? []
+    const found = marks.findLast((mark) => mark.limitMs <= limitMs)
+    const isKnown = run.firstStoredMs >= limitMs || (found !== undefined && found !== marks.at(-1))
+    if (!isKnown) this.#ask(queue, { time: () => this.#mark(queue, limitMs) })
+    return Math.max(runs[index - 1]?.end ?? 0, found?.offset ?? 0)
   }
 
-  #ask(queue: ConsumeQueue, limitMs: number): void {
-    const waiting = this.#waiting
-    if (waiting.has(queue) || waiting.size >= WAITING_MAX) return
-    if (waiting.set(queue, limitMs).size === 1) void this.#searchAll()
+  /** Moves the start of a volume's run over its oldest members, as far as some bytes of it remain. */
+  keeping(queue: ConsumeQueue, from: number, bytesMin: number): number {
+    const runs = this.#store.segments.runsOf(queue)
+    const run = runs[runIndexFrom(runs, from)]
+    if (!run?.segment.members || run.from !== from) return from
+    const known = this.#cuts.get(queue)
+    const cuts = known?.run.segment === run.segment && known.run.end === run.end ? known.cuts : []
+    const found = cuts.findLast(({ bytes }) => bytes >= bytesMin)
+    if (found === cuts.at(-1)) this.#ask(queue, { size: () => this.#cut(queue, run, bytesMin) })
+    return Math.max(found?.offset ?? 0, from)
   }
 
-  async #searchAll(): Promise<void> {
-    const store = this.#store
-    for (const [queue, limitMs] of this.#waiting) {
+  #ask(queue: ConsumeQueue, searches: Searches): void {
+    if (this.#store.clock.monoMs() >= (this.#pausedUntilMs.get(queue) ?? 0))
+      this.#waiting.set(queue, { ...this.#waiting.get(queue), ...searches })
+  }
+
+  /** Searches the queues that had no exact result. Never rejects. */
+  async search(): Promise<void> {
+    if (this.#isSearching || this.#waiting.size === 0) return
+    const waiting = [...this.#waiting]
+    const errors: unknown[] = []
+    this.#isSearching = true
+    await sideBySide(waiting, SEARCHES, async ([queue, searches]) => {
       // a missing object must not keep the other queues from their turn
-      this.#found.set(queue, { limitMs, offset: 0 })
-      try {
-        const first = await store.search.offsetByTime(queue, limitMs, 'LOWER')
-        this.#found.set(queue, { limitMs, offset: await beforeGap(store, queue, first) })
-        this.#waiting.delete(queue)
-      } catch (error) {
-        this.#waiting.clear()
-        this.#onError(error)
-      }
+      for (const search of this.#store.isOpen ? Object.values(searches) : [])
+        await search().catch((error) => errors.push(error))
+      this.#pausedUntilMs.set(queue, this.#store.clock.monoMs() + PAUSE_MS)
+      this.#waiting.delete(queue)
+    })
+    this.#isSearching = false
+    if (errors.length > 0) this.#listener.onError(errors[0])
+    if (errors.length < waiting.length) this.#listener.onFound()
+  }
+
+  async #cut(queue: ConsumeQueue, run: Run, bytesMin: number): Promise<void> {
+    const cuts = [{ offset: run.end, bytes: 0 }]
+    let bytes = 0
+    for (const member of (await memberRunsOf(this.#store.segments, run)).reverse()) {
+      bytes += member.bytes
+      cuts.push({ offset: member.from, bytes })
+      if (bytes >= bytesMin) break
     }
+    this.#cuts.set(queue, { run, cuts: cuts.reverse().slice(0, MARKS_MAX) })
+  }
+
+  async #mark(queue: ConsumeQueue, limitMs: number): Promise<void> {
+    const store = this.#store
+    const first = await store.search.offsetByTime(queue, limitMs, 'LOWER')
+    const { records } = await store.segments.reads.block(queue, first)
+    const next = new Map<number, Mark>()
+    for (const { count, queueOffset, storeTimestampMs } of recordsIn(records))
+      next.set(Math.floor(storeTimestampMs / MARK_MS), {
+        limitMs: storeTimestampMs + 1,
+        offset: queueOffset + count,
+      })
+    const offset = await beforeGap(store, queue, first)
+    this.#marks.set(queue, [{ limitMs, offset }, ...next.values()].slice(0, MARKS_MAX))
   }
 }
 

@@ -19,6 +19,7 @@ import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
 const INTERVAL_MS = 30_000
+const DAY_MS = 86_400_000
 
 interface Parts {
   readonly store: MessageStore
@@ -49,7 +50,10 @@ export class StartMover implements BrokerFeature {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#remote = new RemoteStarts(parts.store, (error) => this.#failed(error))
+    this.#remote = new RemoteStarts(parts.store, {
+      onFound: () => void this.moveNow(),
+      onError: (error) => this.#failed(error),
+    })
     this.#steps = parts.scope.runner()
   }
 
@@ -63,6 +67,7 @@ export class StartMover implements BrokerFeature {
   start({ isElected: isWhole }: Takeover): void {
     this.#isActive = true
     this.#parts.policies.onSet = () => this.#arm()
+    if (this.#parts.store.tier) this.#arm()
     if (!this.#isUsed) return
     try {
       const ends = settleQueues(this.#parts, isWhole)
@@ -77,7 +82,8 @@ export class StartMover implements BrokerFeature {
 
   /** Resolves after a pass over all topics that has begun after this call. A replica moves nothing. */
   moveNow(): Promise<void> {
-    if (!this.#isActive || !this.#isUsed || this.#isPassWaiting) return this.#lastPass
+    const hasWork = this.#isUsed || this.#parts.store.tier !== undefined
+    if (!this.#isActive || !hasWork || this.#isPassWaiting) return this.#lastPass
     this.#isPassWaiting = true
     this.#lastPass = this.#lastPass.then(() => {
       this.#isPassWaiting = false
@@ -96,7 +102,7 @@ export class StartMover implements BrokerFeature {
     this.#timer = this.#parts.scope.after(INTERVAL_MS, () => {
       void this.moveNow().finally(() => {
         this.#timer = undefined
-        if (this.#parts.policies.isUsed) this.#arm()
+        if (this.#parts.policies.isUsed || this.#parts.store.tier) this.#arm()
       })
     })
   }
@@ -111,6 +117,29 @@ export class StartMover implements BrokerFeature {
       if (this.#parts.scope.isClosed) return
       await this.#move(topic, slices).catch((error) => this.#failed(error))
     }
+    if (this.#parts.store.tier) await this.#moveInVolumes(slices).finally(() => void this.#remote.search())
+  }
+
+  /** Topics without a setting lose their log files once a day. A volume expires as a whole, and can span weeks. */
+  async #moveInVolumes(slices: WorkSlices): Promise<void> {
+    const { policies, retained, scope, store, topics } = this.#parts
+    const dayMs = (): number => Math.floor(store.expiryTime(store.keptMs) / DAY_MS) * DAY_MS
+    const limitMs = dayMs()
+    const volumes = store.segments.all.filter(
+      ({ layout, members }) => members && layout.firstStoredMs < limitMs,
+    )
+    const rules = volumes.length > 0 ? store.keeper?.rules() : undefined
+    const names = new Set(volumes.flatMap(({ runs }) => runs.map(({ topic }) => topic)))
+    for (const name of [...names].filter((each) => rules?.expiryOf(each))) {
+      const [topic, starts] = [topics.get(name), new Map<number, number>()]
+      for (const queue of usedQueuesOf(this.#parts, name)) {
+        starts.set(queue.queueId, this.#remote.of(queue, limitMs) ?? 0)
+        if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+        if (scope.isClosed) return
+      }
+      if (!topic?.isDeleted && !policies.of(name).ownsExpiry && dayMs() >= limitMs)
+        retained.starts.raise(name, starts)
+    }
   }
 
   async #move(name: string, slices: WorkSlices): Promise<void> {
@@ -121,7 +150,9 @@ export class StartMover implements BrokerFeature {
     const starts = new Map<number, number>()
     for (const queue of usedQueuesOf(this.#parts, name)) {
       const byTime = await this.#startOf(queue, retentionMs)
-      const bySize = Number.isFinite(retentionBytes) ? await sizes.startKeeping(queue, retentionBytes) : 0
+      const bySize = Number.isFinite(retentionBytes)
+        ? await sizes.startKeeping(queue, retentionBytes, this.#remote)
+        : 0
       starts.set(queue.queueId, Math.max(byTime, bySize))
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (this.#parts.scope.isClosed) return
@@ -137,7 +168,7 @@ export class StartMover implements BrokerFeature {
     if ((this.#firstMs.get(queue) ?? 0) >= limitMs) return start
     const { localStart } = queue
     const first = await retained.firstSince(queue, limitMs)
-    const remote = first ? undefined : this.#remote.of(queue, retentionMs, limitMs)
+    const remote = first ? undefined : this.#remote.of(queue, limitMs)
     if (remote !== undefined) return Math.max(start, remote)
     const offset = first?.offset ?? (await this.#firstSince(queue, start, limitMs))
     const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0

@@ -11,6 +11,7 @@ import { type EntrySum, QueueBytes, type SizedRange } from '../../store/sizes/qu
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { RecordOwner } from './record-owner.ts'
+import type { RemoteStarts } from './remote-starts.ts'
 
 /** `recent` keeps a result for a second per so many queues, which bounds its share of the CPU. */
 const QUEUES_PER_SECOND = 1000
@@ -157,7 +158,11 @@ export class TopicSizes {
   }
 
   /** The highest start that leaves a queue `bytesMin`. Outside the log it passes only whole runs. */
-  async startKeeping(queue: ConsumeQueue, bytesMin: number): Promise<number> {
+  async startKeeping(
+    queue: ConsumeQueue,
+    bytesMin: number,
+    volumes?: Pick<RemoteStarts, 'keeping'>,
+  ): Promise<number> {
     const { start } = this.#parts.views.of(queue, 'topic')
     const { logFrom, older } = this.#placesOf(queue, start)
     const [{ packCount }, { firstOffset }] = [queue.entries, queue.files]
@@ -166,12 +171,14 @@ export class TopicSizes {
     if (bytes >= bytesMin) from = (await this.#parts.store.search.entry(queue, from))?.queueOffset ?? from
     // entries that were freed meanwhile have counted as nothing, which leads the search past live records
     if (queue.entries.packCount !== packCount || queue.files.firstOffset !== firstOffset)
-      return this.startKeeping(queue, bytesMin)
+      return this.startKeeping(queue, bytesMin, volumes)
     for (const range of older.toReversed()) {
       if (bytes >= bytesMin) break
+      const lacking = bytesMin - bytes
       // a carried part can have records that are also elsewhere
       if (range.end <= from) bytes += range.bytes
       from = Math.min(from, range.from)
+      if (volumes && range.segment && bytes >= bytesMin) from = volumes.keeping(queue, from, lacking)
     }
     return bytes >= bytesMin ? Math.max(from, start) : start
   }

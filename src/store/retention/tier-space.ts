@@ -1,7 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import type { Run, Segment } from '../segments/run.ts'
 import type { SortedStore } from './file-sorter.ts'
-import type { KeepRules } from './keeper.ts'
+import type { Keeper, KeepRules } from './keeper.ts'
 import type { Pressure } from './reclaim-plan.ts'
 import { logSpaceOf, reservedMsOf } from './retention-plan.ts'
 
@@ -12,7 +12,7 @@ const WINDOW_PART = 1 / 8
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'disk'>
-  readonly store: SortedStore
+  readonly store: SortedStore & { readonly keeper: Keeper | undefined }
 }
 
 /** Decides when a store with a bucket sorts its log, and deletes local segments. */

@@ -3,6 +3,7 @@ import { groupedBy, pushAll } from '../../base/lists.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
 import { RangeSet } from '../../store/files/range-set.ts'
 import { byDirectory, entryOf, type ManifestEntry, segmentOf } from '../../store/segments/manifest.ts'
+import { memberRunsOf } from '../../store/segments/member-runs.ts'
 import { partOf, type Run, type Segment } from '../../store/segments/run.ts'
 import { DescribedSegment, type Directory } from '../../store/segments/segment-directory.ts'
 import { logEndOf } from '../../store/segments/segment-files.ts'
@@ -11,7 +12,6 @@ import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
 import { readSpare } from '../format/spares.ts'
 import type { HistoryEntry } from '../format/tier-manifest.ts'
 import { hasDeletedIn, historyOf } from './history-entries.ts'
-import { memberRunsOf } from './member-runs.ts'
 
 const READS = 16
 

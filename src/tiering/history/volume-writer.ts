@@ -5,6 +5,7 @@ import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { writeFully } from '../../store/segments/file-writes.ts'
 import type { ManifestEntry } from '../../store/segments/manifest.ts'
+import { memberRunsOf } from '../../store/segments/member-runs.ts'
 import type { Member, Run, Segment, WrittenRun } from '../../store/segments/run.ts'
 import { sealJson } from '../../store/segments/sealed-json.ts'
 import { type Directory, directoryOf } from '../../store/segments/segment-directory.ts'
@@ -22,7 +23,6 @@ import {
   valueIn,
 } from '../../store/segments/segment-format.ts'
 import { memberRow } from '../../store/segments/volume.ts'
-import { memberRunsOf } from './member-runs.ts'
 
 /** A member keeps each eighth fence. */
 const FENCE_STEP = 8

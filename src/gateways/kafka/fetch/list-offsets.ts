@@ -103,19 +103,16 @@ export class OffsetLister {
         leaderEpoch: await whenLoaded(() => epochAt(broker, view, offset)),
       })
       if (timestamp === Wanted.EARLIEST) return await listed(view.start)
-      const { sealed } = broker.store
-      if (timestamp === Wanted.EARLIEST_LOCAL)
-        return await listed(Math.max(view.start, sealed.remoteEnd(view.queue)))
-      if (timestamp === Wanted.LATEST_TIERED) {
-        const last = sealed.tieredEnd(view.queue) - 1
-        return last < view.start ? {} : await listed(last)
+      if (timestamp <= Wanted.EARLIEST_LOCAL) {
+        const offset = this.#tierOffset(view, timestamp)
+        return offset < view.start ? {} : await listed(offset)
       }
       // after a start the last stable offset is too low for a while
       if (!view.isReady) await view.whenReady()
       const { end, queue } = view
       if (timestamp === Wanted.LATEST) return await listed(end)
       const sinceMs = timestamp === Wanted.MAX_TIMESTAMP ? await this.#recentMs(view, search) : timestamp
-      const index = this.#indexOf(topic, queue, await sealed.searchStart(queue, sinceMs))
+      const index = this.#indexOf(topic, queue, await broker.store.sealed.searchStart(queue, sinceMs))
       const found = await (timestamp === Wanted.MAX_TIMESTAMP
         ? index.latest(end, search)
         : index.firstSince(timestamp, end, search))
@@ -123,6 +120,13 @@ export class OffsetLister {
     } catch (error) {
       return { errorCode: unreadableCode(this.#parts, topic, queueId, error) }
     }
+  }
+
+  #tierOffset({ queue, start }: QueueView, wanted: number): number {
+    const { sealed } = this.#parts.broker.store
+    return wanted === Wanted.LATEST_TIERED
+      ? sealed.tieredEnd(queue) - 1
+      : Math.max(start, sealed.remoteEnd(queue))
   }
 
   /** A time that some record of a partition with remote records has reached; else 0. */

@@ -1,8 +1,8 @@
-import type { Run } from '../../store/segments/run.ts'
-import { GROUP_VALUES, ROW_VALUES } from '../../store/segments/segment-format.ts'
-import { SegmentTables } from '../../store/segments/segment-tables.ts'
-import type { Segments } from '../../store/segments/segments.ts'
-import { memberRun } from '../../store/segments/volume.ts'
+import type { Run } from './run.ts'
+import { GROUP_VALUES, ROW_VALUES } from './segment-format.ts'
+import { SegmentTables } from './segment-tables.ts'
+import type { Segments } from './segments.ts'
+import { memberRun } from './volume.ts'
 
 /** The runs that a run of a volume stands for. It reads ahead, for callers that follow the volume's directory. */
 export function memberRunsOf({ damage, reads }: Segments, run: Run): Promise<Run[]> {
