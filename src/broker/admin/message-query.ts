@@ -175,11 +175,17 @@ export class MessageQuery {
     const positions = new Map(hits.map(({ physicalOffset }) => [physicalOffset, physicalOffset]))
     for (const { physicalOffset, position } of sorted)
       if (search.hasLeftLog(physicalOffset)) positions.set(physicalOffset, position)
-    // fills the cache: one by one, the requests for many results would outlast the client's timeout
-    const remote = [...positions.values()].slice(0, countMax).filter(mayBeRemote)
-    if (remote.length > 1)
-      await sideBySide(remote, REMOTE_READS, async (position) => void (await search.storedAt(position)))
+    await this.#preload([...positions.values()].slice(0, countMax).filter(mayBeRemote))
     return positions.values()
+  }
+
+  /** Fills the cache for one response. One by one, the requests for many results would outlast the client's timeout. */
+  async #preload(positions: readonly number[]): Promise<void> {
+    let bytes = 0
+    await sideBySide(positions, REMOTE_READS, async (position) => {
+      const record = bytes < RESPONSE_BYTES_MAX ? await this.#store.search.storedAt(position) : undefined
+      bytes += record?.length ?? 0
+    })
   }
 
   /** The visible messages of a stored record that have the key, last first. */
