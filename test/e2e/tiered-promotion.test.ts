@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
+import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { it, type TestContext } from 'node:test'
-import { pathToFileURL } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -8,6 +9,7 @@ import { testFolder } from '../harness/test-end.ts'
 import { TestSystem } from '../harness/test-system.ts'
 
 const HASH = `$6$salt$${'A'.repeat(86)}==`
+const AS_MASTER = { brokerRole: 'ASYNC_MASTER', brokerId: '0' }
 const statusOf = ({ system }: GroupBroker) => system?.broker?.tiering?.status()
 const endOf = ({ system }: GroupBroker, topic: string) =>
   system?.broker?.store.queues.existing(topic, 0)?.maxOffset
@@ -34,7 +36,18 @@ async function withLateSlave(t: TestContext) {
   await send('late', 3)
   await until(() => statusOf(master)?.lagBytes === 0)
   await master.stop()
-  return { master, slave, tier, cli: new TestCli(test) }
+  return { master, slave, tier, test, cli: new TestCli(test) }
+}
+
+/** @returns ends the outage */
+function breakBucket(url: string): () => void {
+  const path = `${fileURLToPath(url)}/group`
+  renameSync(path, `${path}.away`)
+  writeFileSync(path, '')
+  return () => {
+    rmSync(path)
+    renameSync(`${path}.away`, path)
+  }
 }
 
 it('a promoted slave first gets the messages and topics that only the bucket has', async (t) => {
@@ -48,10 +61,25 @@ it('a promoted slave first gets the messages and topics that only the bucket has
   await until(() => master.status?.self.isInSync === true)
 })
 
-it('so does a slave whose settings make it the master', async (t) => {
+it('so does a slave whose settings make it the master, which does not start during an outage', async (t) => {
   const { slave, tier } = await withLateSlave(t)
-  await slave.start({ ...tier, brokerRole: 'ASYNC_MASTER', brokerId: '0' })
+  const repair = breakBucket(tier.tieredStoreUrl)
+  await assert.rejects(slave.start({ ...tier, ...AS_MASTER }), /cannot check the bucket.*promote --force/)
+  await slave.stop()
+  repair()
+  await slave.start({ ...tier, ...AS_MASTER })
   assert.equal(endOf(slave, 'late'), 3)
   assert.equal(slave.system?.broker?.devices.passwords.get('sensor'), HASH)
   await until(() => statusOf(slave)?.role === 'owner')
+})
+
+it('after a forced promotion, a master starts and accepts sends during an outage', async (t) => {
+  const { cli, slave, test, tier } = await withLateSlave(t)
+  breakBucket(tier.tieredStoreUrl)
+  await slave.start(tier)
+  await cli.run('broker', 'promote', slave.address, '--force')
+  await slave.stop()
+  await slave.start({ ...tier, ...AS_MASTER })
+  await (await test.client()).producer().send({ topic: 'early', body: 'm' })
+  assert.equal(endOf(slave, 'early'), 2)
 })

@@ -24,27 +24,27 @@ export async function fetchForPromotion(
 }
 
 /**
- * The same for a slave whose settings now make it the master. An outage does not prevent its start.
+ * The same for a slave whose settings now make it the master. An outage prevents its start, because it would
+ * assign the offsets of archived messages again.
  * @param broker a slave without replication, which this call opens and closes
  * @throws MqError badSetting
  */
 export async function fetchForStart(broker: Broker, recovery: StepRunner): Promise<void> {
-  const { host, store } = broker
+  const { store } = broker
   store.damage.hasReplicas = () => true
   store.isUnused = true
   await recovery.run(broker.openingStore())
   try {
     await store.tier?.fetchRest()
   } catch (cause) {
-    if (cause instanceof MqError && cause.kind === 'refused')
-      throw new MqError(
-        'badSetting',
-        `${cause.message}. To give them up, start as a slave and run: ternmq broker promote --force`,
-        { cause },
-      )
-    host.log.error(
-      { error: messageOf(cause) },
-      'this former slave starts without the messages that only the bucket may have',
+    const isAhead = cause instanceof MqError && cause.kind === 'refused'
+    const problem = isAhead
+      ? cause.message
+      : `this former slave cannot check the bucket for messages that it lacks: ${messageOf(cause)}. Start it again when the bucket works`
+    throw new MqError(
+      'badSetting',
+      `${problem}. To give these messages up, start as a slave and run: ternmq broker promote --force`,
+      { cause },
     )
   } finally {
     await broker.close()
