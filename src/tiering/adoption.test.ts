@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { logEndOf } from '../store/segments/segment-files.ts'
+import { Adoption } from './adoption.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 function loseFirstObject({ bucket, store }: TestTier) {
@@ -50,6 +52,29 @@ describe('a store and its history', () => {
     tier.bucket.objects.set(`broker-a/${segment.object}`, content)
     await tier.checkSwept()
     assert.deepEqual([await tier.bodies('a'), tier.status.faults], [sent, []])
+  })
+
+  it('takes the older members of a volume that reaches into its log, until it can take the volume', async () => {
+    const tier = new TestTier({ tier: { runsMax: 0 }, store: { commitLogFileBytes: 8192 } })
+    for (let round = 0; round < 40; round++) {
+      for (const topic of 'abcde') await tier.send(topic, 2, 600)
+      await tier.clock.advance(2000)
+    }
+    await tier.offload()
+    const volume = tier.store.segments.all.find(({ members }) => members)
+    const first = volume?.members?.[0]
+    assert.ok(volume && first && logEndOf(first.name) < volume.logEnd)
+    const published = await tier.published()
+    const { store } = tier.beside()
+    store.beginAt(tier.store.log.minOffset)
+    const adoption = new Adoption(store, tier.bucket.open('broker-a'))
+    const adopted = async (end: number, splitsVolumes: boolean) => {
+      await tier.done(adoption.apply(published, end, splitsVolumes))
+      return [first, volume].map(({ name }) => store.segments.all.some((each) => each.name === name))
+    }
+    assert.deepEqual(await adopted(logEndOf(first.name), true), [true, false])
+    assert.deepEqual(await adopted(logEndOf(first.name), false), [true, false])
+    assert.deepEqual(await adopted(volume.logEnd, false), [false, true])
   })
 
   it('has no gap if expired messages return with a longer retention', async () => {

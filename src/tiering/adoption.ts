@@ -5,8 +5,9 @@ import type { MessageStore } from '../store/message-store.ts'
 import { entryOf, type ManifestEntry } from '../store/segments/manifest.ts'
 import type { Segment } from '../store/segments/run.ts'
 import { logEndOf } from '../store/segments/segment-files.ts'
-import { ObjectFault, readDirectory } from './format/manifest-log.ts'
+import { ObjectFault, orFault, readDirectory } from './format/manifest-log.ts'
 import type { HistoryEntry, Published } from './format/tier-manifest.ts'
+import { historyUpTo } from './history/unfold.ts'
 
 const READS = 16
 /** In the manifest of the segments: the number of the last manifest of the bucket that has changed it. */
@@ -23,6 +24,9 @@ export class Adoption {
   /** Objects that this store has had. If it lacks one now, its records are dead. */
   #taken = new Set<string>()
   #complete: Published['history'] | undefined
+  #split:
+    | { readonly of: Published['history']; readonly end: number; readonly members: HistoryEntry[] }
+    | undefined
 
   constructor(store: MessageStore, bucket: Bucket) {
     this.#store = store
@@ -36,18 +40,20 @@ export class Adoption {
   /**
    * One call at a time.
    * @param sharedEnd offset up to which the history is about this log
+   * @param splitsVolumes whether it takes the older members of volumes that reach into its log
    * @returns whether the store has all of it that can be read
    * @throws BucketError; the disk's error
    */
-  async apply({ history, manifest }: Published, sharedEnd: number): Promise<boolean> {
+  async apply({ history, manifest }: Published, sharedEnd: number, splitsVolumes = false): Promise<boolean> {
     if (history === this.#complete) return true
     const { clock, log } = this.#store
     // a run would hide earlier records of its queue that are only in the log here
     const end = Math.min(log.files.isEmpty ? log.end : log.minOffset, sharedEnd)
     const due = history.filter(({ name }) => logEndOf(name) <= end)
+    const isComplete = due.length === history.length
+    if (splitsVolumes) pushAll(due, await this.#membersBefore(history, end))
     const fresh = due.filter(({ object }) => !this.#taken.has(object))
     const notes = { [SEEN_NOTE]: String(manifest.number) }
-    const isComplete = due.length === history.length
     const { cut, unknown } = await this.#markOwn(fresh, notes)
     const found = await this.#read(unknown)
     // without an unreadable segment, this store still needs what that would have replaced
@@ -64,6 +70,18 @@ export class Adoption {
     this.#complete = isWhole ? history : undefined
     if (fresh.some(({ object }) => objects.has(object))) this.#store.tierChanged()
     return isComplete
+  }
+
+  /** Each costs a request, and a copy asks once per page of queues. The records of a damaged volume are copied instead. */
+  async #membersBefore(history: Published['history'], end: number): Promise<HistoryEntry[]> {
+    if (this.#split?.of === history && this.#split.end === end) return this.#split.members
+    const members: HistoryEntry[] = []
+    for (const entry of history.filter(({ name }) => logEndOf(name) > end)) {
+      const older = await orFault(historyUpTo(this.#bucket, [entry], end))
+      if (!(older instanceof ObjectFault)) pushAll(members, older)
+    }
+    this.#split = { of: history, end, members }
+    return members
   }
 
   /** Leaves out what the bucket has lost. Otherwise one object would keep all brokers from becoming the owner. */

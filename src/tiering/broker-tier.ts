@@ -185,7 +185,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
 
   async catchUp(): Promise<void> {
     if (this.#broker.tierState.claim?.owners.length && !this.#publisher)
-      await this.#inTurn(() => this.#look())
+      await this.#inTurn(() => this.#look({ splitsVolumes: true }))
   }
 
   async fetchRest(heardMs = this.#broker.store.lastStoreTimestampMs): Promise<number> {
@@ -294,20 +294,21 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     return this.#broker.host.clock.monoMs() - this.#hurriedMs < intervalMs ? SHORT_MS : intervalMs
   }
 
-  async #look(): Promise<void> {
+  async #look({ splitsVolumes = false } = {}): Promise<void> {
     this.#read = await readPublished(this.#bucket, this.#read)
-    if (this.#read && this.#read.manifest.number >= this.#adoption.seenNumber) await this.#adopt(this.#read)
+    if (this.#read && this.#read.manifest.number >= this.#adoption.seenNumber)
+      await this.#adopt(this.#read, splitsVolumes)
   }
 
   /** @returns whether the store has all of its history */
-  async #adopt(published: Published): Promise<boolean> {
+  async #adopt(published: Published, splitsVolumes = false): Promise<boolean> {
     const { scope, store } = this.#broker
     const sharedEnd = this.#ownership.sharedEndWith(published)
     if (sharedEnd === undefined || scope.isClosed) return false
     this.#own = published
     // until it has sorted as far, it keeps the runs of objects that the owner deletes
     if (this.sortedEnd > store.log.minOffset) store.tierChanged()
-    return this.#adoption.apply(published, sharedEnd)
+    return this.#adoption.apply(published, sharedEnd, splitsVolumes)
   }
 
   async #leadRound(): Promise<number> {

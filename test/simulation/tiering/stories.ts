@@ -116,16 +116,10 @@ async function emptyReplica(run: TieringRun): Promise<void> {
   const runs = history.flatMap((segment) => (bucket.damaged.has(segment.object) ? [] : segment.runs))
   noteEvent(stage, runs.length > 0 ? 'empty replica with history' : 'empty replica', { on: machine.address })
   if (below(stage.random, 3) === 0) bucket.cutOff([machine], SWEEP_MS)
-  const logStart = run.leader.system?.broker?.store.log.minOffset ?? 0
-  let foldedFrom = Number.POSITIVE_INFINITY
   site.replace(machine)
   await run.until(() => {
-    // a replica cannot adopt a volume that reaches into its log, so it copies the older part
-    const volumes = segmentsOf(site.leading).filter(({ logEnd, members }) => members && logEnd > logStart)
-    for (const { firstPosition } of volumes.flatMap((each) => each.runs))
-      foldedFrom = Math.min(foldedFrom, firstPosition)
     const local = segmentsOf(machine).flatMap((each) => (each.isRemote ? [] : each.runs))
-    for (const own of local.filter(({ bytes, lastPosition }) => bytes > 0 && lastPosition < foldedFrom))
+    for (const own of local.filter(({ bytes }) => bytes > 0))
       assert(
         !runs.some(({ lastPosition, topic }) => topic === own.topic && lastPosition === own.lastPosition),
         `I62: ${machine.address} has copied the history of ${own.topic} from ${own.from}`,
