@@ -326,6 +326,8 @@ export class Broker extends Lifecycle {
     for (const factory of parts.features) this.#added.set(factory, factory.create(this))
     // a new leader deletes topics, for which all other features must have started
     this.register(...this.#added.values(), this.deletions)
+    // a slave that has its cut must have all other tables
+    this.register({ tables: [this.tierState.table] })
   }
 
   /** @throws MqError internal if the broker was created without this factory */

@@ -17,8 +17,6 @@ import { fileContent, type Objects, pieceContent } from './tools/object-contents
 const COMPARED_BYTES = 4096
 const STEP_BYTES = 1024 * 1024
 const WRITE_MS_MAX = 30_000
-/** Data from the master can be this old when it arrives. After a longer silence, the slave connects again. */
-const TRANSIT_MS_MAX = 20_000
 
 /** Gives a slave what only the archive of its lost master has, as that master would have. */
 export class ArchivedRest {
@@ -32,12 +30,13 @@ export class ArchivedRest {
     this.#snapshot = snapshot
   }
 
-  /**
-   * @param heardMs wall clock time of the last data from the master. Tables can be ahead of their log
-   * @throws MqError refused if the archive does not continue this log; BucketError; the disk's error
-   */
-  async fetch(heardMs: number): Promise<void> {
-    const { host, store } = this.#broker
+  /** @throws MqError refused if the archive does not continue this log; BucketError; the disk's error */
+  async fetch(): Promise<void> {
+    const { host, store, tierState } = this.#broker
+    const { atMs, cut, log } = this.#snapshot
+    const lacksLog = store.log.end < log.end
+    const areNewer = cut ? tierState.isBefore(cut) : lacksLog
+    if (!lacksLog && !areNewer) return
     if (!(await this.#continues()))
       throw new MqError(
         'refused',
@@ -48,8 +47,6 @@ export class ArchivedRest {
     if (format) store.features.merge(FORMAT_FILE.decode(format).features)
     // the old master can then return as a slave
     if (epochs) EPOCHS_FILE.in(host.disk, store.settings.rootDir).replaceSync(EPOCHS_FILE.decode(epochs))
-    const { atMs } = this.#snapshot
-    const areNewer = heardMs - TRANSIT_MS_MAX < atMs
     await this.#takeTables(areNewer)
     if (areNewer)
       host.log.warn(
@@ -63,7 +60,7 @@ export class ArchivedRest {
     const { end, files } = this.#broker.store.log
     const { pieces } = this.#snapshot.log
     const piece = pieces.findLast(({ from }) => from < end)
-    if (!piece || files.isEmpty) return pieces[0]?.from === end
+    if (!piece || files.isEmpty) return (pieces[0]?.from ?? this.#snapshot.log.end) === end
     const from = Math.max(piece.from, end - COMPARED_BYTES)
     const own = Buffer.alloc(end - from)
     await files.readRaw(own, from)

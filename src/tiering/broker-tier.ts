@@ -188,14 +188,18 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
       await this.#inTurn(() => this.#look({ splitsVolumes: true }))
   }
 
-  async fetchRest(heardMs = this.#broker.store.lastStoreTimestampMs): Promise<number> {
+  async fetchRest(): Promise<number> {
     const { store, tierState } = this.#broker
     const published = await readPublished(this.#bucket, this.#read)
+    // a folder that is not mounted looks empty
+    if (!published && tierState.claim?.owners.length)
+      throw new MqError('busy', `${this.#bucket.url} has no manifest, but this group has used a bucket`)
     const { end } = store.log
     const { snapshot, storeId } = published?.manifest ?? {}
-    if (!published || !snapshot || storeId !== tierState.claim?.storeId || archiveEndOf(published) <= end)
+    // changes of tables reach a slave before the messages that follow them
+    if (!snapshot || snapshot.isOutdated || storeId !== tierState.claim?.storeId || snapshot.log.end < end)
       return 0
-    await new ArchivedRest(this.#broker, this.#bucket, snapshot).fetch(heardMs).catch((cause) => {
+    await new ArchivedRest(this.#broker, this.#bucket, snapshot).fetch().catch((cause) => {
       throw new MqError('refused', `the archive is ahead of this store: ${messageOf(cause)}`, { cause })
     })
     return store.log.end - end

@@ -97,6 +97,8 @@ const CONFIG_DIR = 'config'
  * to them. So the cost depends on the size of the changes, not on that of the tables.
  */
 export class Metadata {
+  /** Grows with each change that slaves get. */
+  changeCount = 0
   readonly #host: Host
   readonly #rootDir: string
   readonly #dir: string
@@ -271,7 +273,9 @@ export class Metadata {
     const isVersion = text === NEW_VERSION
     const line = isVersion ? versionLineOf(table) : table.journalKind + text
     this.#journal.add(line, table.syncsAtOnce && !isVersion)
-    if (!table.isOwn) this.onLine?.(line)
+    if (table.isOwn) return
+    this.changeCount++
+    this.onLine?.(line)
   }
 
   /** Called with each change that is a line of the journal. */
@@ -520,8 +524,11 @@ export class Metadata {
     // take the content now, so that the files match the older journals exactly: with newer content, a
     // power failure could keep only some changes of a turn
     const contents = tables.map((table) => [table, table.content()] as const)
-    for (const [table, content] of contents)
-      if (this.#unlined.delete(table)) this.onContent?.(table.fileName, fastJsonBytes(content))
+    for (const [table, content] of contents) {
+      if (!this.#unlined.delete(table)) continue
+      this.changeCount++
+      this.onContent?.(table.fileName, fastJsonBytes(content))
+    }
     await this.syncMessages()
     await (isWhole ? this.#syncOlder(number) : this.#journal.syncOlder(number))
     // a large table that has no space must not hold up the others

@@ -65,6 +65,11 @@ export class TableCopies {
     return this.#parts.topics.isFound && !this.#awaitsOffsets
   }
 
+  /** See `Metadata.changeCount`. */
+  get changeCount(): number {
+    return this.#parts.metadata.changeCount
+  }
+
   /** All tables, by name. */
   contents(): (readonly [string, Buffer | FastJsonObject])[] {
     // otherwise, changes that the tables include would follow them

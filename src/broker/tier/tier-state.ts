@@ -16,6 +16,15 @@ export interface GroupClaim {
   readonly grant: string
   /** Whether an operator has given the bucket to another store. */
   readonly isReplaced: boolean
+  /** The last one of the first of `owners`. */
+  readonly cut?: TableCut | undefined
+}
+
+/** The place of a snapshot among the changes of the tables. Slaves get it in order with these. */
+export interface TableCut {
+  /** That of the owner's manifests. */
+  readonly epoch: number
+  readonly count: number
 }
 
 /** One master or leader, from its start to its stop. */
@@ -62,8 +71,11 @@ export function newClaimTable(): KeyedTable<GroupClaim> {
         })),
         grant: fields.text('grant'),
         isReplaced: fields.flag('isReplaced'),
+        ...(fields.has('epoch') && {
+          cut: { epoch: fields.integer('epoch'), count: fields.integer('count') },
+        }),
       }),
-      write: (claim) => ({ ...claim, owners: claim.owners.map((each) => ({ ...each })) }),
+      write: ({ cut, ...claim }) => ({ ...claim, ...cut, owners: claim.owners.map((each) => ({ ...each })) }),
     }),
   })
 }
@@ -78,8 +90,7 @@ export function endedAt(claim: GroupClaim, end: number): GroupClaim {
 
 /** The part of tiered storage that every broker has, because its group may use a bucket. */
 export class TierState implements BrokerFeature {
-  readonly #table = newClaimTable()
-  readonly tables = [this.#table]
+  readonly table = newClaimTable()
   readonly #store: MessageStore
 
   constructor(store: MessageStore) {
@@ -88,12 +99,20 @@ export class TierState implements BrokerFeature {
   }
 
   get claim(): GroupClaim | undefined {
-    return this.#table.get(CLAIM_KEY)
+    return this.table.get(CLAIM_KEY)
   }
 
   /** @throws MqError notSupported below the feature level */
   set(claim: GroupClaim): void {
-    this.#table.set(CLAIM_KEY, claim)
+    this.table.set(CLAIM_KEY, claim)
+  }
+
+  /** Whether the tables here are older than those of a snapshot. */
+  isBefore({ count, epoch }: TableCut): boolean {
+    const { cut, owners } = this.claim ?? {}
+    if (cut?.epoch !== epoch) return (cut?.epoch ?? 0) < epoch
+    // the tables of a later master are newer, even if it has missed that cut
+    return cut.count < count && owners?.[0]?.until === undefined
   }
 
   /** Without the bucket, the history would expire after fileReservedTime. */

@@ -263,13 +263,6 @@ export class SlaveReplication implements Replication {
     return this.#slave.master?.address ?? (await this.#cluster?.registration.findMaster())?.address
   }
 
-  /** Wall clock time of the last bytes from the master, whose connection can stay open long after its end. */
-  get heardMs(): number | undefined {
-    const { clock } = this.#parts.host
-    const { heardMs } = this.#slave
-    return heardMs === undefined ? undefined : clock.nowMs() - (clock.monoMs() - heardMs)
-  }
-
   status(): ReplicationStatus {
     const { broker, host, processId, store } = this.#parts
     const { bytesPerSecond, master, problem, receivedMs, refusal, reportedMs, status } = this.#slave

@@ -8,13 +8,9 @@ import type { Tier } from '../../store/segments/tier.ts'
  * @returns notes for the operator
  * @throws MqError refused
  */
-export async function fetchForPromotion(
-  tier: Tier,
-  heardMs: number | undefined,
-  isForced: boolean,
-): Promise<string[]> {
+export async function fetchForPromotion(tier: Tier, isForced: boolean): Promise<string[]> {
   try {
-    const bytes = await tier.fetchRest(heardMs)
+    const bytes = await tier.fetchRest()
     return bytes > 0 ? [`This slave got ${bytes} further bytes of messages from the bucket.`] : []
   } catch (cause) {
     const problem = `could not be completed from the bucket: ${messageOf(cause)}.`

@@ -127,7 +127,7 @@ export class Promotion {
     try {
       const slaves = await this.#takeSlaves(former, isForced)
       const { host, store } = this.#parts
-      const notes = store.tier ? await fetchForPromotion(store.tier, replication.heardMs, isForced) : []
+      const notes = store.tier ? await fetchForPromotion(store.tier, isForced) : []
       replication.takeCommits(
         await commitsAtSlaves({ requests: this.#requests, store, log: host.log }, slaves),
       )

@@ -164,11 +164,6 @@ export class HaSlave implements CopyRule {
     return this.#link?.receivedMs ?? 0
   }
 
-  /** See `MasterLink.heardMs`. */
-  get heardMs(): number | undefined {
-    return this.#link?.heardMs
-  }
-
   /** Monotonic time of the last report on this connection; 0 before the first. */
   get reportedMs(): number {
     return this.#link?.reportedMs ?? 0

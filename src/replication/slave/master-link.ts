@@ -46,8 +46,6 @@ interface Parts {
 export class MasterLink {
   /** Monotonic time of the last bytes from the master. */
   receivedMs: number
-  /** The same, but only bytes move it, and no pause of this slave. Undefined before the first. */
-  heardMs: number | undefined
   /** Monotonic time of the last report to the master; 0 before the first. */
   reportedMs = 0
   readonly #parts: Parts
@@ -90,7 +88,6 @@ export class MasterLink {
     connection.start({
       data: (chunk) => {
         this.receivedMs = clock.monoMs()
-        this.heardMs = this.receivedMs
         this.#receivedBytes += chunk.length
         this.#read(chunk)
         if (this.#isDiskBehind) this.#awaitDisk()

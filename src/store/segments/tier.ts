@@ -38,9 +38,8 @@ export interface Tier {
   catchUp(): Promise<void>
   /**
    * Continues the log and the tables of a slave from the archive.
-   * @param heardMs wall clock time of the last data from its master. Default: that of the last message
    * @returns the new bytes of the log
    * @throws MqError refused if the archive is known to have more; else busy
    */
-  fetchRest(heardMs?: number): Promise<number>
+  fetchRest(): Promise<number>
 }

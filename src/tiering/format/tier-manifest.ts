@@ -1,5 +1,6 @@
 // The content of a bucket (docs/internals/tiering.md#format).
 import type { LogMark, SavedLog } from '../../backup/manifest.ts'
+import type { TableCut } from '../../broker/tier/tier-state.ts'
 import type { ManifestEntry, Manifest as SegmentList } from '../../store/segments/manifest.ts'
 
 /** Increases with each change that an earlier version would misread. */
@@ -42,6 +43,8 @@ export interface Snapshot {
   readonly isOutdated?: boolean
   /** Without it, the objects of its files can have password hashes, and no later snapshot uses them. */
   readonly hidesHashes?: boolean
+  /** Undefined in a Raft group, and in older buckets. */
+  readonly cut?: TableCut | undefined
   readonly log: ArchivedLog
   readonly files: readonly ArchivedFile[]
   /** Key of its `SnapshotBase`. */

@@ -99,7 +99,8 @@ export class Ownership {
     if (!(await writeManifest(bucket, next.manifest)))
       throw new MqError('busy', `another broker has just written to ${bucket.url}`)
     this.#isOwner = true
-    this.#set({ storeId, owners: [own], grant: '', isReplaced: false })
+    const cut = broker.settings.isRaftMember ? undefined : { epoch: next.manifest.epoch, count: 0 }
+    this.#set({ storeId, owners: [own], grant: '', isReplaced: false, cut })
     this.#seat.change({ grant: '', wasSlave: false })
     return next
   }

@@ -4,6 +4,7 @@ import type { LogMark } from '../../backup/manifest.ts'
 import { MqError } from '../../base/errors.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { TableCut } from '../../broker/tier/tier-state.ts'
 import type { Range } from '../../store/files/range-set.ts'
 import type { Snapshot, SnapshotBase } from '../format/tier-manifest.ts'
 import type { FileArchive } from './file-archive.ts'
@@ -35,6 +36,8 @@ export class Snapshots {
   readonly #parts: Parts
   /** The last base, and what it follows from. */
   #last: { readonly key: string; readonly base: SnapshotBase; readonly logStart: number } | undefined
+  /** `changeCount` of the tables after the last cut. */
+  #cutChanges: number | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -84,12 +87,23 @@ export class Snapshots {
     return { snapshot: { ...head, log, files: files.files, base: this.#last.key }, base: this.#last.base }
   }
 
+  /** Unchanged tables keep their cut, so that an idle broker uploads nothing. */
+  #markCut(): TableCut | undefined {
+    const { tableCopies, tierState } = this.#parts.broker
+    const { claim } = tierState
+    if (claim?.cut && tableCopies.changeCount !== this.#cutChanges)
+      tierState.set({ ...claim, cut: { ...claim.cut, count: claim.cut.count + 1 } })
+    this.#cutChanges = tableCopies.changeCount
+    return tierState.claim?.cut
+  }
+
   #head(): Omit<Snapshot, 'base' | 'files'> {
     const { host, settings, store } = this.#parts.broker
     const { consumeQueueFileBytes, delayLevels, index, rootDir } = store.settings
     const { files, writtenEnd: end } = store.log
     return {
       atMs: host.clock.nowMs(),
+      cut: this.#markCut(),
       rootDir,
       hidesHashes: true,
       isRaftMember: settings.isRaftMember ?? false,

@@ -590,7 +590,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'tiering',
     seed: 4,
     file: 'cluster/promotion/bucket-rest.js',
-    find: 'await tier.fetchRest(heardMs)',
+    find: 'await tier.fetchRest()',
     replace: '0',
   },
   {
@@ -598,8 +598,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'tiering',
     seed: 1_000_064,
     file: 'tiering/archived-rest.js',
-    find: 'heardMs - TRANSIT_MS_MAX',
-    replace: 'heardMs',
+    find: 'tierState.isBefore(cut)',
+    replace: 'false',
   },
   {
     name: 'a replica is slow to sort as far as the owner of its bucket',

@@ -139,7 +139,6 @@ async function failover(run: TieringRun): Promise<void> {
   master.configure({ brokerRole: 'ASYNC_MASTER' })
   await run.begin()
   await untilArchived(run)
-  const copiedMs = stage.clock.nowMs() - INTERVAL_MS
   for (const other of [slave, site.namesrv]) stage.network.partition(master.address, other.address)
   await run.advance(oneOf(stage.random, [0, 400, 1000, 4000]) ?? 0)
   await interrupt(run)
@@ -164,8 +163,7 @@ async function failover(run: TieringRun): Promise<void> {
     { refusal },
   )
   if (!site.leading) return replace(run, 'dead')
-  // a slave with the whole archived log keeps its own tables
-  load.loseFrom(lags ? atMs : Math.min(atMs, copiedMs))
+  load.loseFrom(atMs)
   await run.finish(load.start())
   await run.advance(SWEEP_MS)
   process.resume()
