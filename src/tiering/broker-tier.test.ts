@@ -78,6 +78,17 @@ describe('a broker with a bucket', () => {
     assert.deepEqual([await tier.bodies('orders'), tier.store.segments.bytes], [sent, 0])
   })
 
+  it('tells its group its owner id at its start, also during an outage', async () => {
+    let tier = new TestTier()
+    await tier.clock.advance(1000)
+    tier.setOutage(true)
+    tier = await tier.restart()
+    const known = tier.broker.tierState.claim?.owners.at(-1)
+    tier.setOutage(false)
+    await tier.clock.advance(10_000)
+    assert.deepEqual(known, { id: (await tier.published()).manifest.owner })
+  })
+
   it('lets neither an empty store nor an older copy write', async () => {
     const tier = new TestTier()
     await tier.send('orders', 10)

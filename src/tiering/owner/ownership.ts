@@ -45,9 +45,11 @@ export class Ownership {
     this.#isElected = isElected
     const known = tierState.claim ?? { storeId: this.#newId(), owners: [], grant: '', isReplaced: false }
     const { grant } = this.#seat.value
-    const claim = ['', known.grant, known.storeId].includes(grant)
+    const granted = ['', known.grant, known.storeId].includes(grant)
       ? known
       : { ...known, grant, isReplaced: false }
+    // a slave that has messages of this master must know it, also if it misses the claim
+    const claim = granted.owners.length > 0 ? this.#withOwn(granted) : granted
     if (claim !== tierState.claim) tierState.set(claim)
     return claim
   }
@@ -90,7 +92,7 @@ export class Ownership {
     this.#isProbed = true
     const own = { id: this.#id }
     // the next leader must know this owner. A leader without its majority gets no further
-    if (!claim.owners.some(({ id }) => id === own.id)) this.#set({ ...claim, owners: [...claim.owners, own] })
+    if (claim.owners.length === 0) this.#set(this.#withOwn(claim))
     if (!(await broker.keeper.whenSettled()))
       throw new MqError('busy', 'the group has not confirmed this broker as the owner of the bucket')
     const storeId = last?.manifest.storeId ?? claim.storeId
@@ -171,6 +173,13 @@ export class Ownership {
     if (!(base instanceof ObjectFault)) return base
     broker.host.log.warn({ error: base.message }, 'the archive in the bucket is damaged; uploading it again')
     return undefined
+  }
+
+  #withOwn(claim: GroupClaim): GroupClaim {
+    const { owners } = claim
+    return owners.some(({ id }) => id === this.#id)
+      ? claim
+      : { ...claim, owners: [...owners, { id: this.#id }] }
   }
 
   #set(claim: GroupClaim): void {
