@@ -588,7 +588,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a promoted slave ignores the archive',
     part: 'tiering',
-    seed: 4,
+    seed: 1_000_004,
     file: 'cluster/promotion/bucket-rest.js',
     find: 'await tier.fetchRest()',
     replace: '0',
