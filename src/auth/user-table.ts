@@ -134,9 +134,11 @@ export class UserTable {
   }
 
   #put(user: User): void {
+    // throws without a usable key
+    const line = `+${writeFastJson(this.#json(user))}`
     this.#users.set(user.username, user)
     this.#hasHostUsers = isHostUser(user) || undefined
-    this.onChange(`+${writeFastJson(this.#json(user))}`)
+    this.onChange(line)
   }
 
   #json({ grants, hashes, origin, username, password, userType, userStatus }: User): FastJson {

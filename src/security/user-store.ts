@@ -2,8 +2,9 @@ import { AclTable } from '../auth/acl-table.ts'
 import { SecretBox } from '../auth/secret-box.ts'
 import { UserCopies } from '../auth/user-copies.ts'
 import { UserTable } from '../auth/user-table.ts'
+import { readFile } from '../base/atomic-file.ts'
 import { messageOf } from '../base/errors.ts'
-import type { Host } from '../base/host.ts'
+import type { Disk, Host } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
 import { Metadata } from '../broker/metadata/metadata.ts'
@@ -31,6 +32,8 @@ export class UserStore {
   readonly #parts: Parts
   #box: SecretBox | undefined
   #metadata: Metadata | undefined
+  /** At the start. Another attempt would repeat the warnings for each device. */
+  readonly #wasKeyUnusable: boolean = false
 
   /** @throws MqError storeUnreadable, badBody */
   constructor(parts: Parts) {
@@ -45,18 +48,26 @@ export class UserStore {
     const { acls, users } = this
     if (secret !== '' || !authenticationEnabled)
       this.copies = new UserCopies({ users, acls, secret, clock, random, isPartial: !authenticationEnabled })
-    if (authenticationEnabled || disk.statSync(parts.dir)) this.#open()
+    if (!authenticationEnabled && !disk.statSync(parts.dir)) return
+    let box: SecretBox
+    try {
+      box = this.#openKey()
+    } catch (error) {
+      if (authenticationEnabled || hasPasswords(disk, parts.dir)) throw error
+      this.#wasKeyUnusable = true
+      this.#warn(error)
+      return
+    }
+    this.#open(box)
   }
 
   /** Creates the key, which also encrypts the password hashes of devices for a bucket. */
   ensureKey(): void {
+    if (this.#wasKeyUnusable) return
     try {
       this.#open()
     } catch (error) {
-      this.#parts.host.log.warn(
-        { error: messageOf(error) },
-        'could not create auth/secret.key; retrying at the next change of a device',
-      )
+      this.#warn(error)
     }
   }
 
@@ -65,13 +76,26 @@ export class UserStore {
     await this.#metadata?.close()
   }
 
-  #open(): SecretBox {
+  #warn(error: unknown): void {
+    this.#parts.host.log.warn(
+      { error: messageOf(error) },
+      'could not read or create auth/secret.key, so no user can be added and a bucket gets no device passwords. If it is damaged, replace it with your copy, or delete auth/secret.key* and start again',
+    )
+  }
+
+  #openKey(): SecretBox {
+    const { dir, host } = this.#parts
+    host.disk.mkdirSync(dir)
+    return SecretBox.open(host.disk, `${dir}/secret.key`, host.random, host)
+  }
+
+  #open(box?: SecretBox): SecretBox {
     if (this.#box) return this.#box
     const { config, dir, host, turn } = this.#parts
+    const key = box ?? this.#openKey()
     const store = { rootDir: dir, flushDiskType: config.flushDiskType }
     const metadata = new Metadata({ host, turn, store, tables: [this.users, this.acls] })
-    host.disk.mkdirSync(dir)
-    this.#box = SecretBox.open(host.disk, `${dir}/secret.key`, host.random, host)
+    this.#box = key
     try {
       host.disk.syncDirSync(dir.slice(0, dir.lastIndexOf('/')))
       runToEnd(metadata.opening())
@@ -83,4 +107,12 @@ export class UserStore {
     this.#metadata = metadata
     return this.#box
   }
+}
+
+/** The tables cannot be loaded without the key. Twins and previous versions count, because a start can fall back to them. */
+function hasPasswords(disk: Disk, path: string): boolean {
+  if (!disk.statSync(path)?.isDirectory) return readFile(disk, path)?.includes('"sealed') ?? false
+  return disk
+    .listSync(path)
+    .some((name) => !name.startsWith('secret.key') && hasPasswords(disk, `${path}/${name}`))
 }
