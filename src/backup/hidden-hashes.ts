@@ -6,12 +6,14 @@ import type { Steps } from '../base/steps.ts'
 import { CRC_DIGITS, textsOf } from '../broker/metadata/journal-lines.ts'
 import { isLineOf } from '../broker/metadata/metadata.ts'
 import { crc32Of } from '../protocol/bytes/crc32.ts'
-import { contentOf, type OpenFile } from './state-files.ts'
+import { contentOf, fileWith, type OpenFile } from './state-files.ts'
 
 export const KEY_NAME = 'secret.key'
 /** Replaces a hash that a restore cannot decrypt. No password matches it. */
-const LOST = 'lost'
+export const LOST = 'lost'
 const MARK = '$key$'
+/** Follows `MARK` instead of a ciphertext if the store had no key. */
+export const NO_CIPHERTEXT = 'encrypted_without_any_key'
 /** Without inner credentials, anybody can open the users of a catalogue. */
 const OPEN_SEAL = new SharedSeal('').prefix
 /** With `MARK`, so that a restore decrypts nothing that a client has written. */
@@ -50,8 +52,8 @@ export function* hidingHashes(
   const box = boxOf(all.find((file) => file.path === keyPath))
   const hidden = yield* replacing(path, content, HASH, (hash) => {
     if (box) return MARK + box.sealStably(hash)
-    problem = `${path} is copied without its password hashes, because ${keyPath} is missing or damaged. Start the broker again`
-    return `${MARK}encrypted_without_any_key`
+    problem = `${path} is copied without its password hashes, because ${keyPath} is missing or damaged. Put your copy of the key back, or start the broker again`
+    return MARK + NO_CIPHERTEXT
   })
   return { content: hidden, problem }
 }
@@ -65,6 +67,10 @@ export function showingHashes(
   return replacing(path, content, HIDDEN, (text) => open(text.slice(MARK.length)) ?? LOST)
 }
 
+export function isHidden(text: string): boolean {
+  return text.includes(MARK)
+}
+
 /** @param lines texts of the broker's journals */
 export function hasHiddenHashes(
   { journalKind }: { readonly journalKind: string },
@@ -73,6 +79,22 @@ export function hasHiddenHashes(
 ): boolean {
   if (!JOURNAL_KINDS.includes(journalKind)) return false
   return content?.includes(MARK) || lines.some((line) => isLineOf(journalKind, line) && line.includes(MARK))
+}
+
+/** Keeps the keys of a running broker in memory, because their files can be lost later. */
+export class KeptKeys {
+  readonly #keys = new Map<string, OpenFile>()
+
+  /** @returns the usable keys of these files and of earlier calls */
+  update(all: readonly OpenFile[]): OpenFile[] {
+    for (const key of all.filter(({ path }) => path === keyFolderOf(path) + KEY_NAME)) {
+      const kept = this.#keys.get(key.path)
+      if (kept && (kept.fault === undefined || key.fault !== undefined)) continue
+      const copy = { ...key, file: fileWith(contentOf(key)) }
+      if (boxOf(copy)) this.#keys.set(key.path, copy)
+    }
+    return [...this.#keys.values()]
+  }
 }
 
 function boxOf(key: OpenFile | undefined): Pick<SecretBox, 'sealStably'> | undefined {

@@ -6,7 +6,7 @@ import { isSegmentName } from '../store/segments/segment-files.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 
 /** Increases with each change of a backup's folder that an earlier version would misread. */
-const BACKUP_FORMAT = 3
+const BACKUP_FORMAT = 4
 
 /** Bytes in a file of the backup. */
 export interface Stored {
@@ -18,6 +18,8 @@ export interface Stored {
 export interface SavedFile extends Stored {
   /** Below the folder of its store. */
   readonly path: string
+  /** See `hidingHashes`. */
+  readonly hasHiddenHashes?: true
 }
 
 /** A file outside of the store. */
@@ -124,7 +126,8 @@ export interface Manifest {
 export function formatOf(stores: readonly SavedStore[], hasSecrets: boolean): number {
   const isNew = ({ log, segments }: SavedStore): boolean =>
     segments !== undefined || (log?.pieces ?? []).some(({ batchedMessages }) => batchedMessages !== undefined)
-  if (!hasSecrets || isTiered({ stores })) return BACKUP_FORMAT
+  if (stores.some(({ files }) => files.some(({ hasHiddenHashes }) => hasHiddenHashes))) return BACKUP_FORMAT
+  if (!hasSecrets || isTiered({ stores })) return 3
   return stores.some(isNew) ? 2 : 1
 }
 

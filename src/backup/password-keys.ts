@@ -4,7 +4,7 @@ import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { sideBySide } from '../base/side-by-side.ts'
 import { runToEnd } from '../base/steps.ts'
-import { canHaveHashes, KEY_NAME, keyFolderOf, showingHashes } from './hidden-hashes.ts'
+import { canHaveHashes, KEY_NAME, keyFolderOf, NO_CIPHERTEXT, showingHashes } from './hidden-hashes.ts'
 import type { SourceFile, SourceStore } from './restore-source.ts'
 
 const USER_FOLDERS = ['auth/', 'namesrv/auth/']
@@ -50,20 +50,27 @@ export async function withKeys(host: Host, store: SourceStore, order: KeyOrder):
       load,
     )
     const sealed = loaded.flatMap(sealedIn)
-    if (sealed.length === 0) continue
     const key = keys.find(({ box }) => sealed.some((text) => opened(box, text) !== undefined))
     const place = `${store.dir && `${store.dir}/`}${folder}`
+    const lacksKey = !key && sealed.some((text) => text !== NO_CIPHERTEXT)
+    if (lacksKey && !order.leavesUsers) throw refusalFor(place, keys.length > 0)
     if (key) files = [...files, fileWith(folder + KEY_NAME, key.content)]
-    else if (order.leavesUsers) {
+    if (lacksKey) {
       files = files.filter((file) => !own.includes(file))
       warnings.push(
         `Warning: the users and permissions of ${place} are left out. Create them again, unless a catalogue with inner credentials has them. Set or import the passwords of devices again.`,
       )
-    } else throw refusalFor(place, keys.length > 0)
-    const shown = new Map(loaded.map((each) => [each.file, withHashes(each, key?.box)]))
+    }
+    const lost = new Set<string>()
+    const shown = new Map(loaded.map((each) => [each.file, withHashes(each, key?.box, lost)]))
+    if (lost.size > 0) warnings.push(lossWarningFor(place, lost))
     files = files.map((file) => shown.get(file) ?? file)
   }
   return { store: { ...store, files }, warnings }
+}
+
+function lossWarningFor(place: string, paths: ReadonlySet<string>): string {
+  return `Warning: password hashes in ${[...paths].join(', ')} are lost, because they were copied without ${place}${KEY_NAME}, or no given key decrypts them. Set or import those passwords again.`
 }
 
 function refusalFor(place: string, hasKeys: boolean): MqError {
@@ -98,8 +105,14 @@ function sealedIn({ content, file: { path } }: Loaded): string[] {
   return all
 }
 
-function withHashes({ content, file, problem }: Loaded, box: Box | undefined): SourceFile {
-  const shown = runToEnd(showingHashes(file.path, content, (sealed) => box && opened(box, sealed)))
+/** @param lost gets the path if a hash cannot be decrypted */
+function withHashes({ content, file, problem }: Loaded, box: Box | undefined, lost: Set<string>): SourceFile {
+  const open = (sealed: string): string | undefined => {
+    const hash = box && opened(box, sealed)
+    if (hash === undefined) lost.add(file.path)
+    return hash
+  }
+  const shown = runToEnd(showingHashes(file.path, content, open))
   return shown.equals(content) ? file : fileWith(file.path, shown, problem)
 }
 

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { MemoryObjects } from '../base/host/simulated/memory-bucket.ts'
 import { replaceAloneSync } from '../base/lone-file.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
 import { Keeper } from '../broker/catalogue/keeper.ts'
+import { TestCatalogue } from '../broker/catalogue/test-kit/test-catalogue.ts'
 import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
 import { FIRST_SLOT_MAP, SLOTS } from '../protocol/catalogue/slots.ts'
 import { TOPICS } from '../protocol/catalogue/topics.ts'
@@ -18,6 +20,29 @@ function shard(machine: TestMachine, root: string, index: number): BrokerFixture
 }
 
 describe('a backup with a catalogue', () => {
+  it('gets the hashes that a restore has lost from the keeper, once', async () => {
+    const [test, machine] = [new TestCatalogue(), new TestMachine()]
+    const hash = `$6$salt$${'A'.repeat(86)}==`
+    const { broker } = await test.start('a')
+    const disk = machine.disk.copy({ clock: test.clock })
+    await test.start('b', { disk })
+    await test.run(broker.devices.passwords.change('sensor', () => hash))
+    await test.stop('b')
+    machine.disk = disk.copy({ clock: machine.clock })
+    machine.disk.mkdirSync('/store/auth')
+    replaceAloneSync(machine.disk, '/store/auth/secret.key', Buffer.from(Buffer.alloc(32).toString('base64')))
+    const bucket = new MemoryObjects(machine.clock).open('saved')
+    machine.disk.mkdirSync('/scratch')
+    const place = { dir: '', remote: { bucket, scratchDir: '/scratch', isSingleWriter: false } }
+    await machine.backup(place)
+    machine.disk.renameSync('/store', '/old')
+    await machine.restore('/store', { ...place, leavesUsers: true })
+    test.prepare = (opened) => assert.equal(opened.broker.devices.passwords.get('sensor'), 'lost')
+    const { catalogue, devices } = (await test.start('b', { disk: machine.disk.copy({ clock: test.clock }) }))
+      .broker
+    assert.deepEqual([devices.passwords.get('sensor'), catalogue.table.fetchFrom], [hash, catalogue.position])
+  })
+
   for (const keeping of [0, 1])
     it(`has no shard that is ahead of the keeper, if shard ${keeping} keeps it`, async () => {
       const machine = new TestMachine()

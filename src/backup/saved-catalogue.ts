@@ -1,6 +1,8 @@
 import type { Disk } from '../base/host.ts'
 import { CatalogueTable } from '../broker/catalogue/catalogue-table.ts'
+import { DEVICE_USERS, USERS } from '../protocol/catalogue/access-kinds.ts'
 import type { EntryLog } from '../protocol/catalogue/entry-log.ts'
+import { LOST } from './hidden-hashes.ts'
 import { dropTable, readTable, replaceTable, tableIn } from './saved-table.ts'
 import type { OpenFile } from './state-files.ts'
 
@@ -14,6 +16,9 @@ export function markRestored(disk: Disk, rootDir: string): void {
   const table = readTable(disk, rootDir, newTable)
   if (!table || table.log.position.revision === 0) return
   table.isRestored = true
+  table.lacksSecrets =
+    [...table.log.all(USERS)].some(([, { secret }]) => secret === LOST) ||
+    [...table.log.all(DEVICE_USERS)].some(([, { text }]) => text === LOST)
   replaceTable(disk, rootDir, table)
 }
 

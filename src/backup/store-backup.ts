@@ -298,12 +298,14 @@ export class StoreBackup {
     return isLeftOut
   }
 
-  #withoutHashes(open: OpenFile, all: readonly OpenFile[]): OpenFile {
+  /** @returns undefined if there is nothing to hide */
+  #withoutHashes(open: OpenFile, all: readonly OpenFile[]): OpenFile | undefined {
     const { path } = open
-    if (this.#parts.folder.shelf.takesSecrets || !canHaveHashes(path)) return open
-    const { content, problem } = runToEnd(hidingHashes(path, contentOf(open), all))
+    if (this.#parts.folder.shelf.takesSecrets || !canHaveHashes(path)) return undefined
+    const plain = contentOf(open)
+    const { content, problem } = runToEnd(hidingHashes(path, plain, all))
     if (problem) this.problems.push(`${this.#settings.rootDir}/${problem}`)
-    return { path, bytes: content.length, file: fileWith(content) }
+    return content.equals(plain) ? undefined : { path, bytes: content.length, file: fileWith(content) }
   }
 
   /** Copies the files and closes them. */
@@ -321,12 +323,13 @@ export class StoreBackup {
           continue
         }
         const fault = faultOf(each)
-        const { isNew, stored } = await saveFile(this.#parts, this.#withoutHashes(each, files))
+        const hidden = this.#withoutHashes(each, files)
+        const { isNew, stored } = await saveFile(this.#parts, hidden ?? each)
         if (each.fault === undefined && this.#worn.hasLost(path, 0, each.bytes))
           this.problems.push(`${path} has a page that the disk cannot read. The backup has zeros there`)
         else if (fault) this.problems.push(`${path} is damaged: ${fault}`)
         if (isNew) await this.#parts.onCopied(stored)
-        saved.push({ path: each.path, ...stored })
+        saved.push({ path: each.path, ...stored, ...(hidden && { hasHiddenHashes: true }) })
       }
       return saved
     } finally {

@@ -1,5 +1,7 @@
-import { hasHiddenHashes } from '../backup/hidden-hashes.ts'
+import { hasHiddenHashes, isHidden, LOST } from '../backup/hidden-hashes.ts'
 import { Job } from '../backup/job.ts'
+import { tableIn } from '../backup/saved-table.ts'
+import { fileWith } from '../backup/state-files.ts'
 import { type Bucket, BucketError } from '../base/bucket.ts'
 import { MqError } from '../base/errors.ts'
 import { runToEnd } from '../base/steps.ts'
@@ -69,7 +71,7 @@ export class ArchivedRest {
   }
 
   async #takeTables(areNewer: boolean): Promise<void> {
-    const { host, tableCopies, tables } = this.#broker
+    const { devices, host, tableCopies, tables } = this.#broker
     const { deletedTopics } = await readBase(this.#objects.bucket, this.#snapshot)
     const isJournal = (path: string): boolean => path.startsWith(JOURNAL_FOLDER.pattern)
     const paths = new Set(tables.map(({ fileName }) => `config/${fileName}`))
@@ -82,11 +84,12 @@ export class ArchivedRest {
     const kept = tables.filter((table) =>
       hasHiddenHashes(table, files.get(`config/${table.fileName}`), lines),
     )
+    if (kept.includes(devices.passwords)) this.#takeDevices(files)
     for (const { fileName } of kept) {
       files.delete(`config/${fileName}`)
       host.log.warn(
         { table: fileName },
-        'keeping this table with password hashes; repeat the changes that this slave has missed',
+        'cannot decrypt the password hashes of this table in the bucket; repeat the changes that this slave has missed',
       )
     }
     runToEnd(
@@ -96,6 +99,21 @@ export class ArchivedRest {
         lines: lines.filter((line) => !kept.some(({ journalKind }) => isLineOf(journalKind, line))),
       }),
     )
+  }
+
+  /** Takes all but the hashes: names, deletions, and whether logins are required. */
+  #takeDevices(files: ReadonlyMap<string, Buffer>): void {
+    const { passwords } = this.#broker.devices
+    const open = [...files].map(([path, content]) => ({
+      path,
+      bytes: content.length,
+      file: fileWith(content),
+    }))
+    const saved = tableIn(open, passwords.detached())
+    if (!saved) throw new BucketError(`${passwords.fileName} in ${this.#objects.bucket.url} is damaged`)
+    for (const name of [...passwords.names()]) if (!saved.all.has(name)) passwords.apply(name, undefined)
+    for (const [name, text] of saved.all)
+      passwords.apply(name, { text: isHidden(text) ? (passwords.get(name) ?? LOST) : text })
   }
 
   async #takeLog(): Promise<void> {

@@ -1,6 +1,13 @@
 import { CATALOGUE } from '../../base/release.ts'
 import type { Steps } from '../../base/steps.ts'
-import { NOWHERE, type Page, readEntry, readPage, readPosition } from '../../protocol/catalogue/entry.ts'
+import {
+  NOWHERE,
+  type Page,
+  type Position,
+  readEntry,
+  readPage,
+  readPosition,
+} from '../../protocol/catalogue/entry.ts'
 import { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
@@ -20,6 +27,8 @@ export class CatalogueTable implements LargeMetadataTable {
   applied = 0
   /** Set by a restore, until the group's leader has found its cluster. */
   isRestored = false
+  /** Set by a restore that could not decrypt some entries, until the copy is replaced. */
+  lacksSecrets = false
   onChange: (text: string) => void = () => undefined
   beforeSet: () => void = () => undefined
   readonly #onMoved: () => void
@@ -27,6 +36,11 @@ export class CatalogueTable implements LargeMetadataTable {
   /** @param onMoved called after each change, also at a replica */
   constructor(onMoved: () => void) {
     this.#onMoved = onMoved
+  }
+
+  /** Where the keeper's next page must begin. It always names the history, which the keeper checks. */
+  get fetchFrom(): Position {
+    return this.lacksSecrets ? { ...this.log.position, revision: 0 } : this.log.position
   }
 
   /**
@@ -72,7 +86,9 @@ export class CatalogueTable implements LargeMetadataTable {
     yield* fields.readingObjects('entries', (entry) => log.add(readEntry(entry)))
     log.position = readPosition(fields.object('position'))
     const isRestored = fields.flag('isRestored', false)
+    const lacksSecrets = fields.flag('lacksSecrets', false)
     return () => {
+      this.lacksSecrets = lacksSecrets
       this.isRestored = isRestored
       this.isUnused = false
       this.log = log
@@ -85,6 +101,7 @@ export class CatalogueTable implements LargeMetadataTable {
     return {
       applied: this.applied,
       isRestored: this.isRestored || undefined,
+      lacksSecrets: this.lacksSecrets || undefined,
       position: this.log.position,
       entries: new LazyList(this.log.entries()),
     }
@@ -99,6 +116,7 @@ export class CatalogueTable implements LargeMetadataTable {
     if (page.after === 0) {
       this.log = new EntryLog()
       this.applied = 0
+      this.lacksSecrets = false
       this.isRestored = false
     }
     this.log.take(page)

@@ -102,6 +102,12 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
     this.onChange(line)
   }
 
+  /** An empty table of this format, whose changes have no effect. */
+  detached(): KeyedTable<string> {
+    const { fileName, journalKind, syncsAtOnce } = this
+    return new KeyedTable({ fileName, journalKind, syncsAtOnce, codec })
+  }
+
   /**
    * @param edit returns undefined to delete the entry
    * @returns whether the entry has changed

@@ -93,7 +93,7 @@ export class Leading {
   async #nextCall(): Promise<ReadCall> {
     const { catalogue } = this.#own.broker
     const report = await this.report(catalogue.table.log.isWhole ? catalogue.position.revision : 0)
-    const from = catalogue.position
+    const from = catalogue.table.fetchFrom
     // the next report is due soon
     const isBusy = !report.isCleared || report.applied < from.revision
     return { from, report, waitMs: isBusy ? APPLY_MS : POLL_MS }

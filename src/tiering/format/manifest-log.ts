@@ -8,6 +8,7 @@ import type { Directory } from '../../store/segments/segment-directory.ts'
 import { isSegmentName } from '../../store/segments/segment-files.ts'
 import { decodeDocument, encodeDocument } from './document.ts'
 import {
+  formatOf,
   type HistoryEntry,
   MANIFESTS,
   manifestKeyOf,
@@ -70,9 +71,12 @@ export async function readPublished(bucket: Bucket, known?: Published): Promise<
 
 /** @throws as `readPublished` */
 export async function readManifest(bucket: Bucket, number: number): Promise<TierManifest> {
-  const manifest = await readDocument<TierManifest>(bucket, manifestKeyOf(number))
-  if (manifest.format <= TIER_FORMAT) return manifest
-  throw new MqError('storeTooNew', `${bucket.url} has format ${manifest.format}, which needs a newer TernMQ`)
+  const { format, ...manifest } = await readDocument<TierManifest & { format: number }>(
+    bucket,
+    manifestKeyOf(number),
+  )
+  if (format <= TIER_FORMAT) return manifest
+  throw new MqError('storeTooNew', `${bucket.url} has format ${format}, which needs a newer TernMQ`)
 }
 
 /** @throws BucketError */
@@ -96,7 +100,8 @@ export async function readDocument<Value>(bucket: Bucket, key: string): Promise<
  * @returns whether it is now the last one
  */
 export async function writeManifest(bucket: Bucket, manifest: TierManifest): Promise<boolean> {
-  const isOwn = await createOwn(bucket, manifestKeyOf(manifest.number), encodeDocument(manifest))
+  const content = encodeDocument({ ...manifest, format: formatOf(manifest) })
+  const isOwn = await createOwn(bucket, manifestKeyOf(manifest.number), content)
   // the number may have been free only because a later owner has deleted it
   return isOwn && (await lastNumberIn(bucket, manifest.number)) <= manifest.number
 }

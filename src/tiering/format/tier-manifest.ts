@@ -4,13 +4,12 @@ import type { TableCut } from '../../broker/tier/tier-state.ts'
 import type { ManifestEntry, Manifest as SegmentList } from '../../store/segments/manifest.ts'
 
 /** Increases with each change that an earlier version would misread. */
-export const TIER_FORMAT = 1
+export const TIER_FORMAT = 2
 export const MANIFESTS = 'manifests/'
 export const OBJECTS = 'objects/'
 
 /** The one with the highest number names all that is valid. */
 export interface TierManifest {
-  readonly format: number
   readonly number: number
   readonly brokerName: string
   readonly storeId: string
@@ -77,6 +76,8 @@ export interface ArchivedFile {
   readonly bytes: number
   readonly sha256: string
   readonly extents: readonly Extent[]
+  /** See `hidingHashes`. */
+  readonly hasHiddenHashes?: true
 }
 
 export type Extent = readonly [key: string, at: number, bytes: number]
@@ -103,6 +104,11 @@ export interface Published {
 }
 
 export type ObjectKind = 'segment' | 'volume' | 'log' | 'files' | 'list' | 'probe'
+
+/** Stored as its field `format`. It is the lowest one that fits, so that older programs read what they can. */
+export function formatOf({ snapshot }: TierManifest): number {
+  return snapshot?.files.some(({ hasHiddenHashes }) => hasHiddenHashes) ? TIER_FORMAT : 1
+}
 
 export function manifestKeyOf(number: number): string {
   return MANIFESTS + String(number).padStart(16, '0')

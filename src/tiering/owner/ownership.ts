@@ -7,7 +7,7 @@ import type { GroupClaim } from '../../broker/tier/tier-state.ts'
 import { highestLogEndOf } from '../../store/segments/segment-files.ts'
 import { ObjectFault, orFault, writeManifest } from '../format/manifest-log.ts'
 import { readBase } from '../format/spares.ts'
-import { type Published, type SnapshotBase, TIER_FORMAT } from '../format/tier-manifest.ts'
+import type { Published, SnapshotBase } from '../format/tier-manifest.ts'
 import { historyUpTo } from '../history/unfold.ts'
 import { ObjectWriter } from '../upload/object-writer.ts'
 import { probeBucket } from './probe.ts'
@@ -141,7 +141,7 @@ export class Ownership {
     { seenNumber, storeId, validEnd }: { storeId: string; validEnd: number; seenNumber: number },
   ): Promise<Published> {
     const { broker, bucket, random } = this.#parts
-    const own = { format: TIER_FORMAT, brokerName: broker.settings.brokerName, storeId, owner: this.#id }
+    const own = { brokerName: broker.settings.brokerName, storeId, owner: this.#id }
     if (!last) return { manifest: { ...own, number: 1, epoch: 1, formerIds: [], sortedEnd: 0 }, history: [] }
     if (last.manifest.number < seenNumber)
       throw new MqError(

@@ -4,6 +4,8 @@ import { TestMachine } from '../../backup/test-kit/test-backups.ts'
 import { replaceFileSync } from '../../base/atomic-file.ts'
 import { MemoryObjects } from '../../base/host/simulated/memory-bucket.ts'
 import type { Disk } from '../../base/host.ts'
+import { readDocument } from '../format/manifest-log.ts'
+import { manifestKeyOf } from '../format/tier-manifest.ts'
 import { TestTier } from '../test-kit/test-tier.ts'
 import { TestTools } from '../test-kit/test-tools.ts'
 
@@ -31,7 +33,28 @@ const hashesOf = ({ broker }: TestTier) => NAMES.map((name) => broker.devices.pa
 const checkHidden = ({ objects }: MemoryObjects) =>
   assert.ok(!Buffer.concat([...objects.values()]).includes('DIGEST'))
 
+async function formatIn(tier: TestTier): Promise<number> {
+  const key = manifestKeyOf((await tier.published()).manifest.number)
+  return (await readDocument<{ format: number }>(tier.bucket.open('broker-a'), key)).format
+}
+
 describe('password hashes', () => {
+  it('raise the format of a bucket, and stay in it after the loss of the key file', async () => {
+    const tier = new TestTier()
+    putKey(tier.disk, '/store/auth')
+    await tier.clock.advance(35_000)
+    assert.equal(await formatIn(tier), 1)
+    tier.disk.unlinkSync('/store/auth/secret.key')
+    for (const name of NAMES) await tier.broker.devices.passwords.change(name, () => hashOf(name))
+    await tier.checkSwept()
+    await tier.offload()
+    assert.deepEqual([await formatIn(tier), tier.problems], [2, []])
+    const tools = new TestTools(tier)
+    putKey(tools.disk, '/kept')
+    await tools.restore({ passwordKeys })
+    assert.deepEqual(hashesOf(await tools.start()), NAMES.map(hashOf))
+  })
+
   it('return from tiered storage only with the key', async () => {
     const tier = await withDevices()
     checkHidden(tier.bucket)
@@ -58,10 +81,12 @@ describe('password hashes', () => {
     }
     machine.disk = tier.disk.copy({ clock: machine.clock })
     putKey(machine.disk, '/kept')
-    assert.deepEqual((await machine.backup(place)).problems, [])
+    const { manifest, problems } = await machine.backup(place)
+    assert.deepEqual([manifest.format, problems], [4, []])
     machine.disk.unlinkSync('/store/auth/secret.key')
     assert.match((await machine.backup(place)).problems.join(), /without its password hashes/)
     checkHidden(server)
+    assert.match((await machine.restore('/keyless', place)).warnings.join(), /hashes in .* are lost/)
     machine.disk.renameSync('/store', '/old')
     await machine.restore('/store', { ...place, number: 1, passwordKeys })
     assert.deepEqual(hashesOf(tier.beside(machine.disk.copy({ clock: tier.clock }))), NAMES.map(hashOf))

@@ -10,7 +10,7 @@ import { highestLogEndOf } from '../../store/segments/segment-files.ts'
 import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
 import { MemberKeys } from '../format/member-keys.ts'
 import { checkSegment } from '../format/segment-check.ts'
-import { type HistoryEntry, type Published, TIER_FORMAT } from '../format/tier-manifest.ts'
+import type { HistoryEntry, Published } from '../format/tier-manifest.ts'
 import { historyUpTo } from '../history/unfold.ts'
 import { archiveEndOf } from '../owner/verdict.ts'
 import type { BrokerFolder } from './broker-folders.ts'
@@ -103,7 +103,7 @@ async function planRepair(
   const sizes = await sizesIn(bucket)
   const last = survey.manifest
   const manifest = {
-    ...{ format: TIER_FORMAT, brokerName: name, storeId, formerIds: [], epoch: 0, owner: '', ...last },
+    ...{ brokerName: name, storeId, formerIds: [], epoch: 0, owner: '', ...last },
     number: Math.max(survey.number, store.seenNumber) + LOST_NUMBERS,
     sortedEnd: store.remoteEnd,
     // its objects may be deleted, so the next owner must not build on it

@@ -4,7 +4,7 @@ import { configOf, shardsAt, TestMachine } from '../../backup/test-kit/test-back
 import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { encodeDocument } from '../format/document.ts'
-import { spareKeyOf } from '../format/spares.ts'
+import { spareKeyOf, spareKeysOf } from '../format/spares.ts'
 import { keysOf, manifestKeyOf } from '../format/tier-manifest.ts'
 import { TestTier } from '../test-kit/test-tier.ts'
 import { TestTools } from '../test-kit/test-tools.ts'
@@ -332,7 +332,11 @@ describe('tier verify', () => {
     await stop(tier)
     const [tools, published] = [new TestTools(tier, tier.disk), await tier.published()]
     tier.bucket.fateOf = (kind) => void assert.match(kind, /get|list/)
-    for (const key of [...keysOf(published), manifestKeyOf(published.manifest.number)]) {
+    for (const key of [
+      ...keysOf(published),
+      ...spareKeysOf(published),
+      manifestKeyOf(published.manifest.number),
+    ]) {
       const path = `broker-a/${key}`
       const content = tier.bucket.objects.get(path) ?? assert.fail()
       for (const bytes of [1, content.length]) {
@@ -355,7 +359,7 @@ describe('tier verify', () => {
     tier.bucket.objects.set(`broker-a/${manifest.history}`, encodeDocument([...history, ...history]))
     tier.bucket.objects.set(
       `broker-a/${manifestKeyOf(manifest.number)}`,
-      encodeDocument({ ...manifest, snapshot }),
+      encodeDocument({ ...manifest, snapshot, format: 1 }),
     )
     assert.match((await new TestTools(tier).verify()).join(), /both have orders.*lacks the log offsets/)
   })

@@ -46,6 +46,18 @@ export async function verifyTier(job: Job, order: VerifyOrder): Promise<Verified
   return sideBySide(folders, 1, (folder) => new Verification(folder, job, order).run())
 }
 
+/** A missing spare is no fault: older programs wrote none, and a sweep writes it. */
+async function spareFaultsIn({ bucket, sizes }: Objects, published: Published): Promise<string[]> {
+  const keys = [...new Set(spareKeysOf(published))].filter((key) => sizes.has(key))
+  const faults = await sideBySide(keys, DOWNLOADS, async (key) => {
+    const read = await orFault(readDocument(bucket, key))
+    return read instanceof ObjectFault
+      ? [`${read.finding}. Delete this spare, so that its broker writes it again`]
+      : []
+  })
+  return faults.flat()
+}
+
 type SegmentResult = Awaited<ReturnType<typeof checkSegment>>
 
 class Verification {
@@ -89,6 +101,7 @@ class Verification {
       problems.push(`${read.finding}, so a restore ${base ? 'needs its spare' : 'is incomplete'}`)
     const published = manifest && { manifest, history, base }
     const needed = published ? await this.#checkSegments(objects, published, problems) : new Set()
+    if (published) pushAll(problems, await spareFaultsIn(objects, published))
     if (snapshot) pushAll(problems, await this.#checkSnapshot(objects, snapshot))
     const all = [...objects.sizes].map(([key, bytes]) => ({ key, bytes }))
     const unneeded = all.filter(({ key }) => !needed.has(key))

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { canHaveHashes, hidingHashes } from '../../backup/hidden-hashes.ts'
+import { canHaveHashes, hidingHashes, KeptKeys } from '../../backup/hidden-hashes.ts'
 import { type OpenFile, openStateFiles } from '../../backup/state-files.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Clock, Logger } from '../../base/host.ts'
@@ -28,6 +28,7 @@ interface CutFile extends FilePart {
   readonly path: string
   /** Equal for an unchanged file that is large or can have hashes. */
   readonly stamp: string | undefined
+  readonly hasHiddenHashes?: true | undefined
 }
 
 interface Change {
@@ -40,6 +41,7 @@ interface Change {
 export class FileArchive {
   files: readonly ArchivedFile[]
   readonly #parts: Parts
+  readonly #keys = new KeptKeys()
   readonly #stamps = new WeakMap<ArchivedFile, string | undefined>()
 
   constructor(parts: Parts, known: readonly ArchivedFile[]) {
@@ -65,15 +67,16 @@ export class FileArchive {
         }
         return { path, bytes, read, stamp: isSettled ? `${bytes} ${modifiedMs}` : undefined }
       })
-    return () => this.#upload(cut, all)
+    const keys = this.#keys.update(all)
+    return () => this.#upload(cut, keys)
   }
 
-  async #upload(cut: readonly CutFile[], all: readonly OpenFile[]): Promise<void> {
+  async #upload(cut: readonly CutFile[], keys: readonly OpenFile[]): Promise<void> {
     const known = new Map(this.files.map((file) => [file.path, file]))
     const changes: Change[] = []
     for (const each of cut) {
       const file = canHaveHashes(each.path)
-        ? await this.#withoutHashes(each, known.get(each.path), all)
+        ? await this.#withoutHashes(each, known.get(each.path), keys)
         : each
       const change = await this.#changeOf(file, known.get(file.path))
       this.#stamps.set(change.file, file.stamp)
@@ -100,15 +103,16 @@ export class FileArchive {
   async #withoutHashes(
     cut: CutFile,
     known: ArchivedFile | undefined,
-    all: readonly OpenFile[],
+    keys: readonly OpenFile[],
   ): Promise<CutFile> {
     const { clock, log } = this.#parts
     const stamp = cut.stamp ?? (await digestOf(cut))
-    if (known && stamp === this.#stamps.get(known)) return { ...cut, stamp, bytes: known.bytes }
+    if (known && stamp === this.#stamps.get(known))
+      return { ...cut, stamp, bytes: known.bytes, hasHiddenHashes: known.hasHiddenHashes }
     const plain = Buffer.allocUnsafe(cut.bytes)
     let filled = 0
     for await (const chunk of chunksOf([cut])) filled += chunk.copy(plain, filled)
-    const [steps, slices] = [hidingHashes(cut.path, plain, all), new WorkSlices(clock)]
+    const [steps, slices] = [hidingHashes(cut.path, plain, keys), new WorkSlices(clock)]
     let step = steps.next()
     for (; !step.done; step = steps.next()) if (slices.isDue()) await slices.pause()
     const { content, problem } = step.value
@@ -117,13 +121,26 @@ export class FileArchive {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       return content.copy(target, 0, at)
     }
-    return { path: cut.path, bytes: content.length, read, stamp: problem ? undefined : stamp }
+    const hasHiddenHashes = !content.equals(plain) || undefined
+    return {
+      path: cut.path,
+      bytes: content.length,
+      read,
+      hasHiddenHashes,
+      stamp: problem ? undefined : stamp,
+    }
   }
 
   async #changeOf(cut: CutFile, known: ArchivedFile | undefined): Promise<Change> {
-    const { bytes, path, stamp } = cut
+    const { bytes, hasHiddenHashes, path, stamp } = cut
     const change = (sha256: string, kept?: ArchivedFile): Change => ({
-      file: { path, bytes, sha256, extents: [...(kept?.extents ?? [])] },
+      file: {
+        path,
+        bytes,
+        sha256,
+        extents: [...(kept?.extents ?? [])],
+        ...(hasHiddenHashes && { hasHiddenHashes }),
+      },
       rest: restOf(cut, kept?.bytes ?? 0),
     })
     if (known && stamp !== undefined && stamp === this.#stamps.get(known)) return change(known.sha256, known)

@@ -79,8 +79,8 @@ export class TestCatalogue {
     const result = await call(keeping.keeper)
     for (const { fixture } of this.running.values()) {
       const { catalogue } = fixture.broker
-      while (catalogue.position.revision < keeping.fixture.broker.catalogue.position.revision)
-        catalogue.table.take(await keeping.keeper.page(catalogue.position))
+      while (catalogue.table.fetchFrom.revision < keeping.fixture.broker.catalogue.position.revision)
+        catalogue.table.take(await keeping.keeper.page(catalogue.table.fetchFrom))
     }
     return result
   }
