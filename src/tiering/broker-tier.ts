@@ -134,7 +134,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     let isDone = false
     void this.#inTurn(async () => {
       await this.#publisher?.confirm()
-      await this.#publisher?.publishSnapshot()
+      if (this.#publisher?.isBehind === false) await this.#publisher.publishSnapshot()
     })
       .catch((error) =>
         host.log.warn({ error: messageOf(error) }, 'the bucket lacks the last messages until the next start'),
@@ -325,6 +325,7 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     const hasMore = isCurrent && (await publisher.publishHistory())
     await this.#adopt(publisher.published)
     if (hasMore) return 0
+    if (publisher.isBehind) return SHORT_MS
     const beganMs = clock.monoMs()
     const dueMs = (): number => (this.#savedMs ?? Number.NEGATIVE_INFINITY) + this.#parts.settings.intervalMs
     if (beganMs >= dueMs() && (await publisher.publishSnapshot())) this.#savedMs = beganMs

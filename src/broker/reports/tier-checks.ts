@@ -48,7 +48,7 @@ export class TierChecks {
 /** What keeps complete log files from being sorted. */
 async function logHolds({ producers, role, store }: Broker): Promise<LocalHold[]> {
   const { copyRule, keeper, log } = store
-  const copiedEnd = (isNearlyFull: boolean): number => copyRule?.sortableEnd?.(isNearlyFull) ?? log.end
+  const copiedEnd = (isUrgent: boolean): number => copyRule?.sortableEnd?.(isUrgent) ?? log.end
   // a replica always keeps as much as its master
   const isBehind = !role.isSlave && copiedEnd(false) < copiedEnd(true)
   const starts = {

@@ -108,7 +108,7 @@ describe('reclaiming', () => {
     run.store.copyRule = {
       waits: false,
       stored: (position) => run.store.confirm(position),
-      sortableEnd: (isNearlyFull) => (isNearlyFull ? Number.POSITIVE_INFINITY : 0),
+      sortableEnd: (isUrgent) => (isUrgent ? Number.POSITIVE_INFINITY : 0),
     }
     await assert.rejects(sortEarly(run.test), /begins at 0/)
     for (const usedRatio of [0.8, 0.85]) {

@@ -134,7 +134,7 @@ export class GroupView {
   }
 
   /** See `CopyRule`. Followers keep the log for the others too, because they may lead next. */
-  sortableEnd(isNearlyFull: boolean): number {
+  sortableEnd(isUrgent: boolean): number {
     const node = this.#parts.member()?.node
     if (!node) return 0
     const { seats } = node.roster
@@ -146,7 +146,7 @@ export class GroupView {
       isCopying ? logEnd : (committed?.logEnd ?? 0),
     )
     const end = this.#sortLimit.endFor(ends, new Set(seats.map(({ name }) => name)).size - 1)
-    return isNearlyFull ? node.snapshotEnd : Math.min(end, node.snapshotEnd)
+    return isUrgent ? node.snapshotEnd : Math.min(end, node.snapshotEnd)
   }
 
   /** Whether the leader has no seat for the store of this member, and will not give it one. */

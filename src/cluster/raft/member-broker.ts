@@ -70,7 +70,7 @@ export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' |
   readonly onRefusal: () => void
   /** See `CopyRule`. */
   readonly forcibleEnd: () => number
-  readonly sortableEnd: (isNearlyFull: boolean) => number
+  readonly sortableEnd: (isUrgent: boolean) => number
 }
 
 /** The broker of a member of a Raft group, from one opening of its store to the next close. */

@@ -379,7 +379,7 @@ export class RunningMember {
       // after the present call of the store, and before the next request
       onRefusal: () => void Promise.resolve().then(this.#considerHandOver),
       forcibleEnd: () => this.#view.forcibleEnd,
-      sortableEnd: (isNearlyFull) => this.#view.sortableEnd(isNearlyFull),
+      sortableEnd: (isUrgent) => this.#view.sortableEnd(isUrgent),
       events: {
         serve: () => this.#serve(),
         changed: () => this.#changed(),

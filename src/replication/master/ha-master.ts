@@ -134,9 +134,9 @@ export class HaMaster implements CopyRule {
     return this.slaves.map(({ ackedEnd }) => ackedEnd)
   }
 
-  sortableEnd(isNearlyFull: boolean): number {
+  sortableEnd(isUrgent: boolean): number {
     const end = this.#sortLimit.endFor(this.replicaEnds(), (this.#parts.count?.value ?? 1) - 1)
-    return isNearlyFull ? Number.POSITIVE_INFINITY : end
+    return isUrgent ? Number.POSITIVE_INFINITY : end
   }
 
   async whenCommitted(): Promise<boolean> {

@@ -184,8 +184,8 @@ export class HaSlave implements CopyRule {
   }
 
   /** After a promotion, the other slaves need the log that the master has kept for them. */
-  sortableEnd(isNearlyFull: boolean): number {
-    return isNearlyFull ? Number.POSITIVE_INFINITY : this.masterBounds.logStart
+  sortableEnd(isUrgent: boolean): number {
+    return isUrgent ? Number.POSITIVE_INFINITY : this.masterBounds.logStart
   }
 
   /** A diverged slave keeps what only it may have. */

@@ -79,7 +79,7 @@ export interface CopyRule {
    * Returns the offset up to which replicas allow the log to be sorted before it expires, and the revive log to be
    * trimmed. Default: all.
    */
-  sortableEnd?(isNearlyFull: boolean): number
+  sortableEnd?(isUrgent: boolean): number
   /**
    * Waits until the tables, as they are at the call, are committed in the group. Default: they are.
    * @returns false if nothing may be destroyed because of them

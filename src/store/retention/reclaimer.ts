@@ -324,8 +324,9 @@ export class Reclaimer {
     const { checkpointer, store } = this.#parts
     const { log } = store
     const end = log.minOffset + log.files.fileBytes
-    const isNearlyFull = isFilling && this.#shortage() !== 'none'
-    const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isNearlyFull) ?? end)
+    // a new owner of the bucket must not wait for the former one, which has sorted this file already
+    const isUrgent = (isFilling && this.#shortage() !== 'none') || end <= (store.tier?.sortedEnd ?? 0)
+    const isCopied = (): boolean => end <= (store.copyRule?.sortableEnd?.(isUrgent) ?? end)
     if (end > store.confirmedEnd || !isCopied() || end > (await basis.keeper.heldFrom(isFilling)))
       return 'held'
     if (store.tier && !(await this.#saveState(basis.keeper, end))) return 'held'

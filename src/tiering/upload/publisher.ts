@@ -141,6 +141,15 @@ export class Publisher {
     return step.length < waiting.length
   }
 
+  /** Whether the store must first sort as far as the former owner. Until then, it names objects that may be deleted. */
+  get isBehind(): boolean {
+    const { log, segments } = this.#parts.broker.store
+    const { history, manifest } = this.published
+    if (log.minOffset >= manifest.sortedEnd) return false
+    const listed = new Set(history.map(({ object }) => object))
+    return segments.all.some(({ object }) => object !== undefined && !listed.has(object))
+  }
+
   /** Publishes the store as it is now. @returns false if it has only come closer to that */
   async publishSnapshot(): Promise<boolean> {
     if (await this.#uploadAhead()) return false

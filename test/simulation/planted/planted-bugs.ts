@@ -596,7 +596,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a promoted slave keeps tables that are older than the archive',
     part: 'tiering',
-    seed: 1_000_064,
+    seed: 1_000_004,
     file: 'tiering/archived-rest.js',
     find: 'tierState.isBefore(cut)',
     replace: 'false',

@@ -17,6 +17,7 @@ export const stories = { plain, stranger, replacement, emptyReplica, failover } 
 
 /** Time in which a new owner sweeps what the former one knows. */
 const SWEEP_MS = 3 * DELETE_DELAY_MS
+const MISSED_TOPIC = 'missed'
 
 async function plain(run: TieringRun): Promise<void> {
   await run.begin()
@@ -140,6 +141,8 @@ async function failover(run: TieringRun): Promise<void> {
   await run.begin()
   await untilArchived(run)
   for (const other of [slave, site.namesrv]) stage.network.partition(master.address, other.address)
+  const partedMs = stage.clock.nowMs()
+  master.system?.broker?.topics.ensure(MISSED_TOPIC, { readQueueNums: 1, writeQueueNums: 1 })
   await run.advance(oneOf(stage.random, [0, 400, 1000, 4000]) ?? 0)
   await interrupt(run)
   master.process.pause()
@@ -163,6 +166,10 @@ async function failover(run: TieringRun): Promise<void> {
     { refusal },
   )
   if (!site.leading) return replace(run, 'dead')
+  assert(
+    atMs <= partedMs || slave.system?.broker?.topics.get(MISSED_TOPIC),
+    'I60: the promoted slave lacks a topic of the archive',
+  )
   load.loseFrom(atMs)
   await run.finish(load.start())
   await run.advance(SWEEP_MS)
