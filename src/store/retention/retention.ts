@@ -155,6 +155,13 @@ export class Retention {
     const hasGrown = end - this.#seenEnd > GROWTH_PART * Math.min(files.fileBytes, freeBytes)
     const isDue = hasGrown || (this.needsSpace && this.#hasFreed)
     if (isDue && this.#timer && this.#reclaimer.keeper) this.hurry()
+    // the run under way can be waiting for a bucket that does not respond
+    if (!this.#timer && this.#parts.store.tier?.isOn && !this.#isStopped)
+      this.#reclaimer
+        .evict()
+        .catch((error) =>
+          this.#host.log.warn({ error: messageOf(error) }, 'could not delete an uploaded segment'),
+        )
   }
 
   /** Begins the next run as soon as possible. */

@@ -59,7 +59,8 @@ export class TierSpace {
     const due = this.#dueAmong(uploaded.sort((one, other) => one.logEnd - other.logEnd))
     for (const segment of new Set([...due, ...uploaded])) {
       if (!store.isOpen || !(due.has(segment) || isFilling())) return
-      await segments.remote.evict(segment)
+      // calls can overlap
+      if (!segment.isRemote && segment.named.length > 0) await segments.remote.evict(segment)
     }
   }
 
