@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
+import { messageWith, TestReceiver } from '../broker/test-kit/test-queues.ts'
 import { writeStoreFormat } from '../store/store-format.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
@@ -59,6 +60,36 @@ describe('a broker with a bucket', () => {
       [tier.store.refusal, tier.store.queues.existing('orders', 0)?.localStart],
       [undefined, 0],
     )
+  })
+
+  it('frees uploaded files while an upload hangs', async () => {
+    const tier = new TestTier({
+      capacityBytes: 16 * 2 ** 20,
+      retention: { fileReservedHours: 72 },
+      store: { commitLogFileBytes: 2 ** 19 },
+    })
+    for (let second = 0; second < 90; second++) {
+      if (second === 60) tier.bucket.fateOf = () => ({ delayMs: 600_000 })
+      await tier.send('orders', 10, 20_000)
+      await tier.clock.advance(1000)
+      assert.equal(tier.store.refusal, undefined)
+    }
+  })
+
+  it('ends the clients of its queues when it is replaced, and gives new ones the reason', async (t) => {
+    const tier = new TestTier()
+    const { queues, tierState } = tier.broker
+    const reset = t.mock.fn()
+    queues.listen({ reset })
+    const queue = queues.create('q', { space: '/', lifetime: 'durable', isAutoDelete: false, details: '' })
+    queues.publish(messageWith('old'), [queue])
+    await tier.clock.advance(1000)
+    tierState.set({ ...(tierState.claim ?? assert.fail()), isReplaced: true })
+    await tier.clock.advance(2000)
+    queues.subscribe(queue, Object.assign(new TestReceiver(), { credit: 1 }))
+    await tier.clock.advance(2000)
+    assert.equal(reset.mock.callCount(), 1)
+    assert.throws(() => queues.checkServing(), /taken over/)
   })
 
   it('deletes nothing while it waits for its feature level', async () => {

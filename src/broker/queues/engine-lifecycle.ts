@@ -209,6 +209,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
     if (!this.#takeover) await this.#replay.catchUp(journal)
     const takeover = this.#takeover
     if (!takeover) return
+    if (store.tier?.refusal) throw new MqError('notWritable', store.tier.refusal)
     if (!this.term) {
       if (journal.maxOffset < journal.nextOffset)
         throw new MqError('busy', 'the last changes are not stored yet')

@@ -1,4 +1,5 @@
 import { groupedBy } from '../../base/lists.ts'
+import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { QueueRange, Run, Segment } from '../../store/segments/run.ts'
 import type { ArchivedLog } from '../format/tier-manifest.ts'
@@ -27,7 +28,8 @@ export function overlapsIn(segments: readonly Segment[]): string[] {
 }
 
 export function rangeText({ end, from, queueId, topic }: QueueRange): string {
-  return `${topic}/${queueId} from offset ${from} to ${end - 1}`
+  const hint = topic === QUEUES_TOPIC ? ' (messages of AMQP queues and MQTT sessions)' : ''
+  return `${topic}/${queueId} from offset ${from} to ${end - 1}${hint}`
 }
 
 /** The parts of ranges that no other one covers. Neighbours are joined. */

@@ -256,6 +256,8 @@ export class JournalWriter implements AppendWaiter {
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       this.obstacle = error
+      // unlike a full disk, the replacement of a broker does not pass
+      if (store.tier?.refusal) this.appended('notWritable')
       this.#retryLater()
     }
   }
