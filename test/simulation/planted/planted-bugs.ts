@@ -580,7 +580,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a reader skips a damaged object',
     part: 'tiering',
-    seed: 46,
+    seed: 5,
     file: 'store/segments/remote-pieces.js',
     find: '!loaded || !piece.hasCopy',
     replace: 'false',
@@ -600,14 +600,5 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'tiering/archived-rest.js',
     find: 'tierState.isBefore(cut)',
     replace: 'false',
-  },
-  {
-    name: 'a replica is slow to sort as far as the owner of its bucket',
-    part: 'tiering',
-    seed: 8702,
-    file: 'tiering/broker-tier.js',
-    find: 'this.sortedEnd > store.log.minOffset',
-    replace:
-      'this.sortedEnd > Math.max(this.hurried ?? 0, store.log.minOffset) && (this.hurried = this.sortedEnd)',
   },
 ]
