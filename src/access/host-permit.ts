@@ -1,3 +1,4 @@
+import { topicAccess } from '../auth/accesses.ts'
 import { HOST_ACTIONS, type HostAction } from '../auth/host-grants.ts'
 import type { Binding, DestinationKind } from '../broker/exchanges/model/definitions.ts'
 import { HostError, titleOf, unmet } from '../broker/exchanges/model/host-error.ts'
@@ -60,8 +61,22 @@ export class HostPermit {
   /** Also to unbind. */
   toBind({ destination, key, kind, source }: Binding): void {
     this.require('write', kind, destination)
-    this.require('read', 'exchange', source)
-    this.#requireKey('read', source, key)
+    this.toSubscribe({ exchange: source, key })
+  }
+
+  toSubscribe({ exchange, key }: { readonly exchange: string; readonly key: string }): void {
+    this.require('read', 'exchange', exchange)
+    this.#requireKey('read', exchange, key)
+  }
+
+  /** For a topic of the other protocols. */
+  toUseTopic(topic: string, action: 'Pub' | 'Sub'): void {
+    const { caller, name } = this.login
+    if (!caller.mayDo(topicAccess(topic, [action])))
+      throw new HostDenial(
+        `${action} access to topic '${topic}' refused for user '${name}'`,
+        `Topic:${topic}`,
+      )
   }
 
   toPublish(exchange: string, key: string): void {

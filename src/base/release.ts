@@ -21,8 +21,8 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.10.0',
-  level: 9,
+  version: '0.11.0',
+  level: 10,
   features: [
     'catalogue',
     'client-pull-quotas',
@@ -30,6 +30,7 @@ export const RELEASE: Release = {
     'early-times',
     'hashed-users',
     'host-users',
+    'jms',
     'kafka-cluster',
     'long-names',
     'queues',
@@ -60,6 +61,7 @@ export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
   7: '0.8.0',
   8: '0.9.0',
   9: '0.10.0',
+  10: '0.11.0',
 }
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */

@@ -30,6 +30,7 @@ import { FilterSelection } from './filter/filter-selection.ts'
 import { ClientUpkeep } from './groups/client-upkeep.ts'
 import { GroupMembers } from './groups/group-members.ts'
 import { HostDirectory } from './host-directory/host-directory.ts'
+import { JmsState } from './jms/jms-state.ts'
 import { Leftovers } from './leftovers/leftovers.ts'
 import type { BrokerFeature } from './lifecycle/broker-feature.ts'
 import { Lifecycle, type LifecycleParts } from './lifecycle/lifecycle.ts'
@@ -177,6 +178,7 @@ export class Broker extends Lifecycle {
   readonly hostDirectory: HostDirectory
   readonly sessions: Sessions
   readonly bridge: TopicBridge
+  readonly jms: JmsState
   readonly lite: LiteTopics
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
@@ -273,6 +275,7 @@ export class Broker extends Lifecycle {
     const { starts } = retained
     this.sessions = new Sessions({ ...requests, engine })
     const bridged = { ...requests, engine, hosts, sessions: this.sessions }
+    this.jms = new JmsState(engine)
     this.bridge = new TopicBridge({ ...bridged, confirmations, deletions, quotas, starts })
     this.hostDirectory = new HostDirectory({
       ...bridged,

@@ -136,6 +136,7 @@ describe('FeatureLevel', () => {
       7: ['catalogue'],
       8: ['consumer-protocol', 'kafka-cluster', 'share-groups'],
       9: ['tiered'],
+      10: ['jms'],
     }
     assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
     assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())

@@ -534,7 +534,7 @@ export abstract class PeerConnection implements WaitingPeer {
     // a peer may close right after its last one-way request
     if ((this.#isInLine || this.#closeLater) && !error)
       this.#work(Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
-    if (this.#exclusiveCount > 0 || (!this.#isDestroyed && this.outlastsSocket())) {
+    if ((this.#exclusiveCount > 0 && !this.#heir) || (!this.#isDestroyed && this.outlastsSocket())) {
       this.#closeLater = () => this.#closed(error)
       return
     }

@@ -37,6 +37,7 @@ export class Publisher {
   /** The entry of the last `check`. */
   #checkedEntry = -1
   #isTogether = false
+  #hasLimits = true
 
   /** @param parts its `deadLetter` is that of the owner */
   constructor(parts: Parts) {
@@ -62,6 +63,16 @@ export class Publisher {
       return append()
     } finally {
       this.#isTogether = false
+    }
+  }
+
+  /** See `QueueEngine.beyondLimits`. */
+  beyondLimits<Result>(append: () => Result): Result {
+    this.#hasLimits = false
+    try {
+      return append()
+    } finally {
+      this.#hasLimits = true
     }
   }
 
@@ -180,7 +191,7 @@ export class Publisher {
 
   isFull(queue: Queue, message: QueueMessage): boolean {
     const { bytesMax, countMax, mayOvershoot, overflow } = this.#parts.rulesOf(queue)
-    if (overflow === 'dropOldest') return false
+    if (overflow === 'dropOldest' || !this.#hasLimits) return false
     const dispatcher = this.#parts.dispatchers.find(queue)
     const { ready, readyBytes } = statusOf(queue, dispatcher)
     // messages that only wait for their commit do not fill the queue

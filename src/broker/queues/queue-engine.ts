@@ -142,6 +142,11 @@ export class QueueEngine extends EngineLifecycle {
     return this.#publisher.publishAll(all)
   }
 
+  /** No full queue refuses what `append` publishes, so that a transaction stays whole. */
+  beyondLimits<Result>(append: () => Result): Result {
+    return this.#publisher.beyondLimits(append)
+  }
+
   /** Whether the queue is full, so that `publish` would refuse the message now. */
   refuses(queue: Queue, message: QueueMessage): boolean {
     return this.#publisher.isFull(queue, message)

@@ -99,6 +99,7 @@ export class Term {
     const queue = this.#state.define(id, name, this.#state.shared(shape))
     this.journal.open().queue(queue)
     this.dispatchers.touch(queue)
+    for (const listener of this.#parts.listeners) listener.created?.(queue)
     return queue
   }
 

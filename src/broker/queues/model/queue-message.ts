@@ -21,6 +21,9 @@ export class QueueMessage {
   note = 0
   /** Where the log has the body, or -1: see `QueueEngine.shareBody`. */
   storedAt = -1
+  /** Not stored: how long its routing waits, and the client that sends it. */
+  delayMs = 0
+  origin = ''
   exchange = ''
   key = ''
   /** Further routing keys. */

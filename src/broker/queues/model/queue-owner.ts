@@ -30,7 +30,8 @@ export interface QueueListener {
   serving?(isElected: boolean): void
   /** Called when all queues, definitions and deliveries have become void. They are loaded again. */
   reset?(): void
-  /** Called at the serving broker only. */
+  /** Both are called at the serving broker only. */
+  created?(queue: Queue): void
   deleted?(queue: Queue): void
   /** The last call in which changes join the present entry of the journal. */
   sealing?(): void

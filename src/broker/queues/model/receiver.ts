@@ -13,12 +13,24 @@ export interface Delivery {
   reject(): void
 }
 
+/** Groups with the same hash share their consumer, which bounds the memory. */
+export const GROUP_BUCKETS = 1024
+
 /** The protocol's side of a consumer. Its methods must not throw, and are never called within `subscribe`. */
 export interface Receiver {
   /** A consumer gets messages only while those with a higher priority have no credit. */
   readonly priority: number
   /** How many messages it takes now. It must be 0 while its socket is full. */
   readonly credit: number
+  /** While a queue has such consumers, only one of them gets messages. */
+  readonly isExclusive?: boolean
+  /** Other messages stay ready for other consumers. The result for a message never changes. */
+  readonly accepts?: ((message: QueueMessage) => boolean) | undefined
+  /**
+   * A group, 1 to `GROUP_BUCKETS`, stays with one consumer. 0: none. Negative: the last message of that group.
+   * The result is the same for all consumers.
+   */
+  groupOf?(message: QueueMessage): number
   /** May settle the delivery at once. The receiver must settle each one, also after `cancel`. */
   deliver(message: QueueMessage, delivery: Delivery): void
   /** Called when the queue was deleted. */
@@ -30,6 +42,11 @@ export interface Subscription {
   readonly isActive: boolean
   /** Call this when the credit may have risen from 0. It is cheap. */
   resume(): void
+  /**
+   * Calls back once, and not within this call, when the queue has no message for it, not even one that was published
+   * just before. That may not happen while it has no credit. A later call replaces this one.
+   */
+  whenDry?(callback: () => void): void
   cancel(): void
 }
 

@@ -1,9 +1,9 @@
-import { AccessDenied, Caller } from '../../../access/caller.ts'
-import { HostLogin, type Proof } from '../../../access/host-login.ts'
+import type { HostLogin, Proof } from '../../../access/host-login.ts'
 import type { TlsFacts } from '../../../base/host.ts'
 import { RELEASE } from '../../../base/release.ts'
 import { isTable, NO_FIELDS, type Table } from '../../../broker/exchanges/model/table.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import { checkEntry, logInAt, whenServing } from '../../contract/host-entry.ts'
 import type { AmqpParts, ClientTerms } from '../channel/session.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, PROTOCOL_HEADER } from '../codec/frames.ts'
@@ -22,17 +22,12 @@ const CAPABILITIES: Table = {
   direct_reply_to: true,
 }
 
-const LOADING_POLL_MS = 20
-
-/** A load that has failed is tried again. After this time, the client learns the reason. */
-const PROBLEM_MS_MAX = 5000
-
 /** A connection that sends methods on channel 0. */
 export interface AmqpPeer extends PeerConnection {
   send<Name extends MethodName>(name: Name, fields?: Partial<Fields<Name>>): void
 }
 
-/** The steps from the protocol header to `connection.open`, and their results. Each step throws AmqpError. */
+/** The steps from the protocol header to `connection.open`, and their results. Each step throws what `refusalOf` knows. */
 export class Handshake implements ClientTerms {
   expected: MethodName | undefined = 'connection.start-ok'
   mechanism = ''
@@ -107,21 +102,11 @@ export class Handshake implements ClientTerms {
 
   /** Waits until the queues are loaded. @returns the login, if it may use this virtual host */
   async enter(name: string): Promise<HostLogin> {
-    const { host, hostDirectory, queues, role } = this.#parts.broker
     const login = this.#login as HostLogin
     this.expected = undefined
-    if (role.isSlave) throw new AmqpError('NOT_ALLOWED', 'this broker is a slave; connect to its master')
-    for (let ms = 0; !queues.isServing && !this.#peer.isClosed; ms += LOADING_POLL_MS) {
-      if (queues.problem && ms > PROBLEM_MS_MAX) throw new AmqpError('INTERNAL_ERROR', queues.problem)
-      await new Promise<void>((resolve) => host.clock.after(LOADING_POLL_MS, resolve))
-    }
-    if (!hostDirectory.has(name)) throw new AmqpError('NOT_ALLOWED', `vhost ${name} not found`)
-    if (login.mayEnter(name)) return login
-    login.caller.audit(
-      { request: 'connection.open', subject: `Vhost:${name}`, details: '', outcome: 'refused' },
-      'changes',
-    )
-    throw new AmqpError('NOT_ALLOWED', `access to vhost '${name}' refused for user '${login.name}'`)
+    await whenServing(this.#parts.broker, this.#peer)
+    checkEntry(this.#parts.broker, login, name, 'connection.open')
+    return login
   }
 
   /** Returns the client's part of the handshake, once. Another group checks the login with it again. */
@@ -139,20 +124,8 @@ export class Handshake implements ClientTerms {
   }
 
   /** @returns undefined if the proof is refused */
-  async logIn(proof: Proof, request: MethodName): Promise<HostLogin | undefined> {
-    const { access, accounts } = this.#parts
-    const source = { address: this.#peer.address, ip: this.#peer.remote.host }
-    try {
-      return await HostLogin.open({ access, accounts, isWanted: () => !this.#peer.isClosed }, source, proof)
-    } catch (error) {
-      if (!(error instanceof AccessDenied)) throw error
-      // an unknown name can be a mistyped password
-      new Caller(access, source, accounts.principal(proof.user)).audit(
-        { request, subject: '', details: error.message, outcome: 'refused' },
-        'changes',
-      )
-      return undefined
-    }
+  logIn(proof: Proof, request: MethodName): Promise<HostLogin | undefined> {
+    return logInAt(this.#parts, this.#peer, proof, request)
   }
 }
 

@@ -1,7 +1,6 @@
 import type { Caller } from '../../../access/caller.ts'
 import type { HostLogin } from '../../../access/host-login.ts'
-import { HostDenial, HostPermit } from '../../../access/host-permit.ts'
-import { topicAccess } from '../../../auth/accesses.ts'
+import { HostPermit } from '../../../access/host-permit.ts'
 import type { Principal } from '../../../auth/authority.ts'
 import type {
   ChannelFacts,
@@ -195,12 +194,7 @@ export class OpenSession implements InputOwner, HostConnection {
   }
 
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
-    const { caller, name } = this.permit.login
-    if (!caller.mayDo(topicAccess(topic, [action])))
-      throw new HostDenial(
-        `${action} access to topic '${topic}' refused for user '${name}'`,
-        `Topic:${topic}`,
-      )
+    this.permit.toUseTopic(topic, action)
   }
 
   facts(): ConnectionFacts {

@@ -1,0 +1,26 @@
+import type { JmsBody, JmsHead } from '../../../protocol/jms/content.ts'
+import type { TypedMap } from '../../../protocol/jms/typed.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
+
+/** The argument of a queue with the rules of JMS: `queue`, `temporary`, `subscription` or `shared`. */
+export const JMS_ARGUMENT = 'x-jms'
+
+/** Arguments of a binding. It skips messages that fail the selector, and those with this `QueueMessage.origin`. */
+export const SELECTOR_ARGUMENT = 'x-jms-selector'
+export const NO_LOCAL_ARGUMENT = 'x-jms-no-local'
+
+/**
+ * Reads messages that are stored as a JMS or STOMP client has sent them. No method throws: the gateway has checked the
+ * head, and a malformed body counts as bytes. Results are valid as long as the message.
+ *
+ * The broker changes the destination and the expiry of a message. So consumers get those of `QueueMessage`, not of the head.
+ */
+export interface JmsFormat {
+  readonly id: number
+  headOf(message: QueueMessage): JmsHead
+  bodyOf(message: QueueMessage): JmsBody
+  /** Called for each delivery, so it must be cheap for a message without a group. */
+  groupOf(message: QueueMessage): Pick<JmsHead, 'groupId' | 'groupSequence'> | undefined
+  /** Returns a head that also has these properties. The body stays as it is. */
+  headWith(message: QueueMessage, properties: TypedMap): Buffer
+}

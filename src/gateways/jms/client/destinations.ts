@@ -1,0 +1,150 @@
+import { subjectOf } from '../../../access/host-permit.ts'
+import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
+import { JMS_ARGUMENT } from '../../../broker/exchanges/model/jms-format.ts'
+import { NO_FIELDS, type Table } from '../../../broker/exchanges/model/table.ts'
+import { checkName } from '../../../broker/exchanges/rules/value-checks.ts'
+import type { Queue, QueueShape } from '../../../broker/queues/model/queue.ts'
+import {
+  bindingPlaceOf,
+  type Destination,
+  destinationAt,
+  exchangeOf,
+  hasWildcard,
+  isTemporary,
+  keyOf,
+  virtualTopicOf,
+} from '../../../protocol/jms/destination.ts'
+import type { Session } from '../model/parts.ts'
+import { Refusal } from '../model/refusal.ts'
+
+/** The broker names these queues. */
+export const OWN_QUEUE = /^jms\.(temp-queue|temp-topic|durable|shared|subscriber)\./
+
+/** A transient queue survives a leader change without its consumers. */
+const ORPHAN_MS_MAX = 60_000
+
+/** Finds and creates the queues of a client, with its permissions. Temporary destinations need none. */
+export class Destinations {
+  readonly #session: Session
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  /** Each send calls it. A gateway can do so too, to refuse a producer. */
+  admitSend(destination: Destination): void {
+    const { host, permit } = this.#session
+    const { kind, name } = destination
+    if (kind === 'queue') {
+      if (!permit.login.may('write', host.name, name)) permit.toPublish('', name)
+      this.queueOf(name)
+    } else if (isTemporary(destination)) this.#temporary(destination)
+    else {
+      checkName('the name of a topic', name)
+      permit.toPublish(exchangeOf(destination), name)
+      host.exchanges.get(exchangeOf(destination))
+    }
+  }
+
+  admitReading(destination: Destination): void {
+    const { host, permit } = this.#session
+    if (isTemporary(destination)) {
+      if (host.queues.ownerOf(this.#temporary(destination)) !== this.#session)
+        throw new Refusal(
+          'destination',
+          `the temporary destination ${destination.name} belongs to another connection`,
+        )
+    } else if (destination.kind === 'queue') permit.require('read', 'queue', destination.name)
+    else permit.toSubscribe(bindingPlaceOf(destination))
+  }
+
+  /** Creates it on first use. */
+  queueOf(name: string): Queue {
+    const { host, permit } = this.#session
+    const known = host.queues.find(name)
+    if (known) return known
+    const topic = virtualTopicOf(name)
+    if (OWN_QUEUE.test(name) || name.startsWith('amq.'))
+      throw new Refusal('destination', `the queue ${name} does not exist`)
+    if (name === '' || (!topic && hasWildcard(name)))
+      throw new Refusal('destination', `'${name}' is not the name of one queue`)
+    permit.require('configure', 'queue', name)
+    if (topic) this.admitReading(topic)
+    return this.declare(name, 'durable', 'queue', topic ? [bindingOf(topic, name)] : [])
+  }
+
+  /** A temporary destination ends with this connection. A topic needs no creation. */
+  create(destination: Destination): void {
+    if (isTemporary(destination)) this.declare(keyOf(destination), 'connection', 'temporary')
+    else if (destination.kind === 'queue') this.queueOf(destination.name)
+  }
+
+  /** @param endsConsumers otherwise a queue with consumers is refused */
+  delete(destination: Destination, endsConsumers = false): void {
+    const { host, permit } = this.#session
+    const name = keyOf(destination)
+    if (destination.kind === 'queue') permit.require('configure', 'queue', name)
+    else if (!isTemporary(destination)) return
+    host.queues.delete(name, this.#session, { ifUnused: !endsConsumers })
+    if (destination.kind === 'queue') permit.audit('queue.delete', subjectOf('queue', name))
+  }
+
+  /** Reports the temporary destinations of the host now, and then each change. @returns a function that ends that */
+  watchTemporary(changed: (destination: Destination, exists: boolean) => void): () => void {
+    const { host, parts } = this.#session
+    const report = ({ isDeleted, name, shape }: Queue): void => {
+      const destination = destinationAt({ exchange: '', key: name })
+      if (shape.space === host.name && isTemporary(destination)) changed(destination, !isDeleted)
+    }
+    for (const queue of parts.broker.queues.state.temporary) report(queue)
+    return parts.broker.queues.listen({ created: report, deleted: report })
+  }
+
+  /** Checks no permission of the virtual host. @param kind see `JMS_ARGUMENT` */
+  declare(
+    name: string,
+    lifetime: QueueShape['lifetime'],
+    kind: string,
+    bindings: readonly Binding[] = [],
+  ): Queue {
+    const session = this.#session
+    const { host, parts, permit } = session
+    const { jmsQueuesMax } = parts.settings
+    if (host.queues.count >= jmsQueuesMax)
+      throw new Refusal(
+        'resource',
+        `cannot create ${name}: the virtual host has reached jmsQueuesMax (${jmsQueuesMax})`,
+      )
+    const flags = {
+      isDurable: lifetime === 'durable',
+      isExclusive: lifetime === 'connection',
+      isAutoDelete: lifetime === 'transient',
+    }
+    const table = {
+      [JMS_ARGUMENT]: kind,
+      'x-queue-type': 'classic',
+      ...(flags.isAutoDelete && { 'x-expires': ORPHAN_MS_MAX }),
+    }
+    const queue = host.queues.declare({ name, ...flags, arguments: table }, session)
+    try {
+      for (const binding of bindings) host.bindings.add(binding, session)
+    } catch (error) {
+      host.queues.delete(name, session)
+      throw error
+    }
+    if (flags.isDurable) permit.audit('queue.declare', subjectOf('queue', name))
+    return queue
+  }
+
+  #temporary(destination: Destination): Queue {
+    const queue = this.#session.host.queues.find(keyOf(destination))
+    if (!queue)
+      throw new Refusal('destination', `the temporary destination ${destination.name} does not exist`)
+    return queue
+  }
+}
+
+export function bindingOf(topic: Destination, queue: string, table: Table = NO_FIELDS): Binding {
+  const { exchange, key } = bindingPlaceOf(topic)
+  return { source: exchange, kind: 'queue', destination: queue, key, arguments: table }
+}

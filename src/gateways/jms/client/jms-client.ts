@@ -1,0 +1,146 @@
+import { isBusy } from '../../../base/errors.ts'
+import { NEEDS_SYNC } from '../../../broker/exchanges/model/outcome.ts'
+import { checkName } from '../../../broker/exchanges/rules/value-checks.ts'
+import { Refusal } from '../model/refusal.ts'
+import type { ConsumerOrder, Sending, Sink } from '../model/requests.ts'
+import { Answers } from './answers.ts'
+import { bindingOf } from './destinations.ts'
+import { HostSession } from './host-session.ts'
+import { JmsConsumer } from './jms-consumer.ts'
+import { Sender } from './sender.ts'
+import { copyOf, Transaction } from './transaction.ts'
+
+/** Pauses before a request is repeated. A quota may be raised in the meantime. */
+const PAUSE_MS = { min: 5, max: 500 } as const
+/** Later frames wait meanwhile. Waits for the client's own quota do not count. */
+const BUSY_MS_MAX = 30_000
+
+/**
+ * The operations of a client. Those with a token never throw: their results go to `ClientPeer.answer`. While the store
+ * is busy or a quota is used up, the connection handles no further frame. Pass the errors of the others to `refuse`.
+ */
+export class JmsClient<Token> extends HostSession<Token> {
+  readonly #answers = new Answers(this.parts, this.peer)
+  readonly #sender = new Sender(this, this.destinations)
+
+  send(sending: Sending, token: Token | undefined, transaction?: Transaction): void {
+    this.hasSent = true
+    try {
+      this.#answers.accept(token, this.#sender.send(sending, transaction))
+    } catch (error) {
+      if (isBusy(error)) this.#sendLater(copyOf(sending), token, transaction)
+      else this.#sendFailed(error, token, transaction)
+    }
+  }
+
+  /** Answers when all changes so far are stored. @param isDurable whether they need what a persistent send needs */
+  confirm(token: Token | undefined, isDurable = false): void {
+    this.#answers.accept(token, isDurable && this.parts.settings.jmsSyncSends ? NEEDS_SYNC : 0)
+  }
+
+  refuse(token: Token | undefined, error: unknown): void {
+    this.#answers.refuse(token, this.refusalOf(error))
+  }
+
+  /** @param keepsDelivered whether the client itself delivers its messages again after a rollback */
+  begin(keepsDelivered: boolean): Transaction {
+    const transaction = new Transaction(this.peer, keepsDelivered)
+    this.transactions.add(transaction)
+    return transaction
+  }
+
+  commit(transaction: Transaction, token: Token | undefined): void {
+    const failed = (error: unknown): void => {
+      const refusal = this.refusalOf(error)
+      this.rollBack(transaction)
+      this.refuse(
+        token,
+        refusal.reason === 'unavailable'
+          ? refusal
+          : new Refusal('rolledBack', `the transaction is rolled back: ${refusal.message}`),
+      )
+    }
+    try {
+      this.#commit(transaction, token)
+    } catch (error) {
+      if (isBusy(error))
+        void this.peer.exclusive(this.#repeat(() => this.#commit(transaction, token)).catch(failed))
+      else failed(error)
+    }
+  }
+
+  rollBack(transaction: Transaction): void {
+    if (this.transactions.delete(transaction)) transaction.end(false)
+  }
+
+  /** If this returns a promise, wait for it before `consume`: the topics may be on other brokers. */
+  prepare({ destinations }: ConsumerOrder): Promise<unknown> | undefined {
+    const waits = destinations.flatMap((each) => this.host.bindings.prepare(bindingOf(each, '')) ?? [])
+    return waits.length > 0 ? Promise.all(waits) : undefined
+  }
+
+  /** Deliveries can precede the next answer. That waits for a durable subscription as for a persistent send. */
+  consume(order: ConsumerOrder, sink: Sink): JmsConsumer {
+    if (this.isEnded) throw new Refusal('unavailable', 'the connection has ended')
+    const consumer = new JmsConsumer(this, order, sink)
+    this.confirm(undefined, order.subscription?.isDurable)
+    return consumer
+  }
+
+  /** For `Sending.producer`. One user cannot suppress the messages of another. */
+  producerOf(id: string): string {
+    checkName('the producer id', id)
+    return `${this.permit.login.name} ${id}`
+  }
+
+  /** Called when a producer is closed, and repeats nothing any more. */
+  forgetProducer(producer: string): void {
+    this.parts.broker.jms.marks.delete(producer)
+  }
+
+  #commit(transaction: Transaction, token: Token | undefined): void {
+    if (transaction.failure) throw transaction.failure
+    if (!this.transactions.has(transaction)) throw new Refusal('invalid', 'it has ended')
+    this.#answers.accept(undefined, this.#sender.storeAll(transaction.sendings))
+    const hasSettled = transaction.settlements.length > 0
+    this.transactions.delete(transaction)
+    transaction.end(true)
+    this.confirm(token, hasSettled)
+  }
+
+  #sendLater(sending: Sending, token: Token | undefined, transaction: Transaction | undefined): void {
+    const { wholeBytes } = sending.message
+    this.peer.countMemory(wholeBytes)
+    void this.peer.exclusive(
+      this.#repeat(() => this.#answers.accept(token, this.#sender.send(sending, transaction)))
+        .catch((error) => this.#sendFailed(error, token, transaction))
+        .finally(() => this.peer.countMemory(-wholeBytes)),
+    )
+  }
+
+  #sendFailed(error: unknown, token: Token | undefined, transaction: Transaction | undefined): void {
+    const refusal = this.refusalOf(error)
+    if (transaction) transaction.failure ??= refusal
+    else if (token === undefined)
+      this.parts.log.warn(
+        { peer: this.peer.address, reason: refusal.message },
+        'refused a message whose sender expects no answer',
+      )
+    this.#answers.refuse(token, refusal)
+  }
+
+  async #repeat(request: () => void): Promise<void> {
+    const { clock } = this.parts.broker.host
+    for (let busyMs = 0; ; ) {
+      const quotaMs = Math.min(this.#sender.quotaWaitMs, PAUSE_MS.max)
+      await new Promise<void>((resolve) => clock.after(quotaMs || PAUSE_MS.min, resolve))
+      if (this.isEnded) throw new Refusal('unavailable', 'the connection has ended')
+      try {
+        return request()
+      } catch (error) {
+        busyMs += quotaMs > 0 ? 0 : PAUSE_MS.min
+        if (!isBusy(error) || busyMs > BUSY_MS_MAX) throw error
+      }
+    }
+  }
+}

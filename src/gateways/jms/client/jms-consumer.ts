@@ -1,0 +1,209 @@
+import type { Queue } from '../../../broker/queues/model/queue.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { Delivery } from '../../../broker/queues/model/receiver.ts'
+import {
+  type Destination,
+  exchangeOf,
+  hasWildcard,
+  keyOf,
+  matchesWildcards,
+  virtualTopicOf,
+} from '../../../protocol/jms/destination.ts'
+import { compileSelector, type Selector } from '../../../protocol/sql/selector.ts'
+import type { Session } from '../model/parts.ts'
+import { Refusal } from '../model/refusal.ts'
+import type { ConsumerOrder, Dispatch, Sink } from '../model/requests.ts'
+import { bindingOf, type Destinations, OWN_QUEUE } from './destinations.ts'
+import { HeldMessages } from './held-messages.ts'
+import { QueueReader, type ReaderOwner } from './queue-reader.ts'
+import type { Subscriptions } from './subscriptions.ts'
+
+/** Each unacknowledged message takes memory. */
+const HELD_MAX = 1_000_000
+/** An estimate for the memory budget. */
+const READER_BYTES = 512
+
+export interface ConsumerOwner extends Session {
+  readonly destinations: Destinations
+  readonly subscriptions: Subscriptions
+  readonly consumers: Set<JmsConsumer>
+  readonly dispatch: Dispatch
+}
+
+/** A consumer or browser of any destinations. */
+export class JmsConsumer implements ReaderOwner {
+  readonly session: ConsumerOwner
+  readonly order: ConsumerOrder
+  readonly selector: Selector | undefined
+  readonly held = new HeldMessages()
+  readonly readers = new Map<Queue, QueueReader>()
+  readonly #sink: Sink
+  readonly #topics: readonly Destination[]
+  #stopWatching: (() => void) | undefined
+
+  constructor(session: ConsumerOwner, order: ConsumerOrder, sink: Sink) {
+    this.session = session
+    this.order = order
+    this.selector = order.selector?.trim() ? compileSelector(order.selector) : undefined
+    this.#sink = sink
+    this.#topics = order.destinations.filter((each) => exchangeOf(each) !== '')
+    session.consumers.add(this)
+    session.peer.countMemory(this.#ownBytes)
+    try {
+      this.#open()
+    } catch (error) {
+      this.close()
+      throw error
+    }
+  }
+
+  get credit(): number {
+    const credit = Math.min(this.#sink.credit, HELD_MAX - this.held.count)
+    return credit > 0 && this.session.window.isOpen ? credit : 0
+  }
+
+  resume(): void {
+    const { readers } = this
+    for (const { subscription } of readers.values()) subscription.resume()
+    // otherwise the first queue could take all credit each time
+    const [first] = readers.size > 1 ? readers : []
+    if (first && readers.delete(first[0])) readers.set(...first)
+  }
+
+  /**
+   * Calls back once, and not within this call, when its queues have nothing more for it. That ends a browse, a pull or a drain.
+   * It may not happen while the sink has no credit. A later call replaces this one.
+   */
+  whenDry(callback: () => void): void {
+    let left = this.readers.size + 1
+    const dried = (): void => {
+      if (--left === 0 && this.session.consumers.has(this)) callback()
+    }
+    for (const { subscription } of this.readers.values()) subscription.whenDry?.(dried)
+    this.session.parts.turn.addWork(dried)
+  }
+
+  /** @param lastSeen see `HeldMessages.close`. Default: the application may have seen all */
+  close(lastSeen = Number.POSITIVE_INFINITY): void {
+    if (!this.session.consumers.delete(this)) return
+    this.session.peer.countMemory(-this.#ownBytes)
+    this.#stopWatching?.()
+    this.held.close(lastSeen)
+    for (const reader of this.readers.values()) this.#remove(reader)
+  }
+
+  /** Called when the user has changed. */
+  checkPermissions(): void {
+    this.#orEnd(() => {
+      for (const { destination } of this.readers.values())
+        for (const each of destination ? [destination] : this.#topics)
+          this.session.destinations.admitReading(each)
+    })
+  }
+
+  deliver(message: QueueMessage, delivery: Delivery, destination: Destination): void {
+    const { dispatch, parts, window } = this.session
+    const { bodyBytes, storedMs, ttlMs } = message
+    const isSettled = this.order.isPresettled || this.order.isBrowser
+    dispatch.tag++
+    dispatch.redeliveries = delivery.returnCount || Number(delivery.isRedelivered)
+    dispatch.expiresMs = ttlMs < 0 ? 0 : storedMs + ttlMs + parts.broker.queues.state.shiftMs
+    dispatch.destination = destination
+    if (!isSettled) this.held.add(dispatch.tag, delivery)
+    this.#sink.deliver(message, dispatch)
+    window.count(bodyBytes)
+    if (isSettled) delivery.ack()
+  }
+
+  lost(reader: QueueReader): void {
+    this.#remove(reader)
+    if (!this.#stopWatching)
+      this.#end(new Refusal('destination', `the queue ${reader.queue.name} is deleted`))
+  }
+
+  get #ownBytes(): number {
+    const { destinations, selector = '', tag } = this.order
+    return READER_BYTES * destinations.length + 32 * selector.length + tag.length
+  }
+
+  #open(): void {
+    const { order, session } = this
+    const queues = order.destinations.filter((each) => exchangeOf(each) === '')
+    const topics = this.#topics
+    if (order.destinations.length === 0) throw new Refusal('destination', 'a consumer needs a destination')
+    if (order.isBrowser && topics.length > 0) throw new Refusal('destination', 'only queues can be browsed')
+    for (const topic of topics) session.destinations.admitReading(topic)
+    for (const queue of queues) if (!isPattern(queue)) this.#openQueue(queue)
+    if (queues.some(isPattern)) this.#watch(queues.filter(isPattern))
+    if (topics.length > 0)
+      this.#add(session.subscriptions.open({ ...order, destinations: topics }, order.subscription), undefined)
+  }
+
+  #openQueue(given: Destination): void {
+    const { session } = this
+    const { destinations, host } = session
+    const name = keyOf(given)
+    const destination: Destination = given.kind === 'exchange' ? { kind: 'queue', name } : given
+    destinations.admitReading(destination)
+    destinations.queueOf(name)
+    const [queue, topic, [bound]] = [
+      host.queues.get(name, session),
+      virtualTopicOf(name),
+      host.bindings.to('queue', name),
+    ]
+    // an operator may have declared it
+    if (topic && !bound) {
+      destinations.admitReading(topic)
+      host.bindings.add(bindingOf(topic, name), session)
+    }
+    this.#add(queue, destination)
+  }
+
+  /** Reads the present and future queues that match, as far as the user may. */
+  #watch(patterns: readonly Destination[]): void {
+    const { consumers, host, parts, permit } = this.session
+    const offer = (queue: Queue): void => {
+      const { isDeleted, name, shape } = queue
+      if (isDeleted || shape.space !== host.name || shape.lifetime === 'connection' || !consumers.has(this))
+        return
+      if (OWN_QUEUE.test(name) || !patterns.some((each) => matchesWildcards(each.name, name))) return
+      if (permit.login.may('read', host.name, name) && host.queues.typeOf(queue) !== 'stream')
+        this.#add(queue, { kind: 'queue', name })
+    }
+    for (const queue of host.queues.all()) offer(queue)
+    this.#stopWatching = parts.broker.queues.listen({
+      created: (queue) => parts.turn.addWork(() => this.#orEnd(() => offer(queue))),
+    })
+  }
+
+  #add(queue: Queue, destination: Destination | undefined): void {
+    if (this.readers.has(queue)) return
+    this.readers.set(queue, new QueueReader(this, queue, destination))
+    this.session.peer.countMemory(READER_BYTES)
+  }
+
+  #remove({ destination, queue, subscription }: QueueReader): void {
+    const { queues } = this.session.parts.broker
+    this.readers.delete(queue)
+    this.session.peer.countMemory(-READER_BYTES)
+    subscription.cancel()
+    if (!destination && !this.order.subscription && queues.isServing) queues.delete(queue)
+  }
+
+  #orEnd(work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      this.#end(this.session.refusalOf(error))
+    }
+  }
+
+  #end(refusal: Refusal): void {
+    this.close()
+    this.#sink.ended(refusal)
+  }
+}
+
+function isPattern({ kind, name }: Destination): boolean {
+  return kind === 'queue' && hasWildcard(name) && !virtualTopicOf(name)
+}

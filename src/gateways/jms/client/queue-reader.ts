@@ -1,0 +1,91 @@
+import type { ConsumerFacts } from '../../../broker/exchanges/model/clients.ts'
+import { SELECTOR_ARGUMENT } from '../../../broker/exchanges/model/jms-format.ts'
+import { NO_FIELDS } from '../../../broker/exchanges/model/table.ts'
+import type { Queue } from '../../../broker/queues/model/queue.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import {
+  type Delivery,
+  GROUP_BUCKETS,
+  type Receiver,
+  type Subscription,
+} from '../../../broker/queues/model/receiver.ts'
+import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
+import { type Destination, destinationAt } from '../../../protocol/jms/destination.ts'
+import type { Selector } from '../../../protocol/sql/selector.ts'
+import type { Session } from '../model/parts.ts'
+import { Refusal } from '../model/refusal.ts'
+import type { ConsumerOrder } from '../model/requests.ts'
+
+export interface ReaderOwner {
+  readonly session: Session
+  readonly order: ConsumerOrder
+  readonly selector: Selector | undefined
+  readonly credit: number
+  deliver(message: QueueMessage, delivery: Delivery, destination: Destination): void
+  lost(reader: QueueReader): void
+}
+
+/** A consumer at one of its queues. */
+export class QueueReader implements Receiver {
+  readonly queue: Queue
+  readonly priority: number
+  readonly isExclusive: boolean
+  readonly accepts: Receiver['accepts']
+  readonly subscription: Subscription
+  /** Undefined for a subscription, whose bindings have applied the selector. */
+  readonly destination: Destination | undefined
+  readonly #owner: ReaderOwner
+
+  constructor(owner: ReaderOwner, queue: Queue, destination: Destination | undefined) {
+    const { order, selector, session } = owner
+    const { hosts, queues } = session.parts.broker
+    if (session.host.queues.typeOf(queue) === 'stream')
+      throw new Refusal(
+        'unsupported',
+        `${queue.name} is a stream, which only clients of AMQP 0-9-1 can consume`,
+      )
+    this.#owner = owner
+    this.queue = queue
+    this.destination = destination
+    this.priority = order.priority ?? 0
+    this.isExclusive = order.isExclusive ?? false
+    this.accepts =
+      destination && selector && ((message) => selector(hosts.formats.jms(message.format).headOf(message)))
+    const options = { isExclusive: false, needsAck: true, prefetch: order.prefetch, arguments: NO_FIELDS }
+    this.subscription = order.isBrowser
+      ? queues.watch(queue, this)
+      : session.host.queues.subscribe(queue, this, options, session)
+  }
+
+  get credit(): number {
+    return this.#owner.credit
+  }
+
+  groupOf(message: QueueMessage): number {
+    const group = this.#owner.session.parts.broker.hosts.formats.jms(message.format).groupOf(message)
+    if (group?.groupId === undefined) return 0
+    const bucket = 1 + ((javaHashCode(group.groupId) >>> 0) % GROUP_BUCKETS)
+    return (group.groupSequence ?? 0) < 0 ? -bucket : bucket
+  }
+
+  deliver(message: QueueMessage, delivery: Delivery): void {
+    this.#owner.deliver(message, delivery, this.destination ?? destinationAt(message))
+  }
+
+  cancelled(): void {
+    this.#owner.lost(this)
+  }
+
+  facts(): ConsumerFacts {
+    const { isPresettled, prefetch, selector, tag } = this.#owner.order
+    return {
+      tag,
+      prefetch,
+      queue: this.queue.name,
+      isActive: this.subscription.isActive,
+      isExclusive: this.isExclusive,
+      needsAck: !isPresettled,
+      arguments: selector ? { [SELECTOR_ARGUMENT]: selector } : NO_FIELDS,
+    }
+  }
+}

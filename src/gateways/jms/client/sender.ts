@@ -1,0 +1,109 @@
+import { checkBodySize } from '../../../access/host-publish.ts'
+import { MqError } from '../../../base/errors.ts'
+import { NEEDS_SYNC, REFUSED, ROUTED } from '../../../broker/exchanges/model/outcome.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { type Destination, exchangeOf, keyOf } from '../../../protocol/jms/destination.ts'
+import { CLIENT_ONLY } from '../../contract/send-window.ts'
+import type { Session } from '../model/parts.ts'
+import { Refusal } from '../model/refusal.ts'
+import type { Sending } from '../model/requests.ts'
+import type { Destinations } from './destinations.ts'
+import type { Transaction } from './transaction.ts'
+
+const DESTINATIONS_MAX = 64
+
+/** Stores the messages of a client. Results have the bits of an outcome. After `busy`, a call can be repeated. */
+export class Sender {
+  readonly #session: Session
+  readonly #destinations: Destinations
+
+  constructor(session: Session, destinations: Destinations) {
+    this.#session = session
+    this.#destinations = destinations
+  }
+
+  get quotaWaitMs(): number {
+    return this.#session.permit.login.caller.quotaWaitMs('send', CLIENT_ONLY)
+  }
+
+  send(sending: Sending, transaction: Transaction | undefined): number {
+    const { parts, permit } = this.#session
+    const { destinations, message } = sending
+    const { caller } = permit.login
+    if (this.quotaWaitMs > 0) throw new MqError('busy', 'the client has exceeded its quota')
+    if (destinations.length === 0 || destinations.length > DESTINATIONS_MAX)
+      throw new Refusal('destination', `a message needs 1 to ${DESTINATIONS_MAX} destinations`)
+    checkBodySize(parts.broker, message)
+    for (const destination of destinations) this.#destinations.admitSend(destination)
+    let outcome = 0
+    if (transaction) transaction.add(sending)
+    else outcome = destinations.length === 1 ? this.#store(sending) : this.storeAll([sending])
+    if (caller.isLimited('send'))
+      caller.chargeSend(CLIENT_ONLY[0], destinations.length, destinations.length * message.bodyBytes)
+    return outcome
+  }
+
+  /** Stores all messages or, if it throws, none. */
+  storeAll(sendings: readonly Sending[]): number {
+    const { host, parts } = this.#session
+    const { queues } = parts.broker
+    const fresh = this.#withoutRepeated(sendings)
+    const routes = fresh.flatMap(({ destinations, message }) =>
+      destinations.map((destination, at) => {
+        // it may have been deleted since the send
+        if (destination.kind === 'queue') this.#destinations.queueOf(destination.name)
+        return host.publisher.route(this.#addressed(at === 0 ? message : message.copy(), destination))
+      }),
+    )
+    for (const route of routes)
+      if (route.queues.some((queue) => queues.refuses(queue, route.message))) throw fullQueue(route.message)
+    const outcomes =
+      routes.length > 0 ? queues.beyondLimits(() => host.publisher.storeAll(routes, this.#session)) : []
+    for (const sending of fresh) this.#mark(sending)
+    return [...outcomes, ...sendings.map((each) => this.#needsOf(each))].reduce((all, each) => all | each, 0)
+  }
+
+  #store(sending: Sending): number {
+    if (this.#isRepeated(sending)) return this.#needsOf(sending)
+    const message = this.#addressed(sending.message, sending.destinations[0] as Destination)
+    const outcome = this.#session.host.publisher.publish(message, this.#session)
+    if (outcome & REFUSED) throw fullQueue(message)
+    this.#mark(sending)
+    return outcome | this.#needsOf(sending)
+  }
+
+  /** After a failover, a client replays its transaction, and also repeats the send that was under way. */
+  #withoutRepeated(sendings: readonly Sending[]): Sending[] {
+    const last = new Map<string, number>()
+    return sendings.filter((sending) => {
+      const { producer, sequence } = sending
+      if (producer === undefined) return true
+      if (this.#isRepeated(sending) || sequence <= (last.get(producer) ?? -1)) return false
+      last.set(producer, sequence)
+      return true
+    })
+  }
+
+  #isRepeated({ producer, sequence }: Sending): boolean {
+    return producer !== undefined && this.#session.parts.broker.jms.marks.covers(producer, sequence)
+  }
+
+  #mark({ producer, sequence }: Sending): void {
+    if (producer !== undefined) this.#session.parts.broker.jms.marks.set(producer, sequence)
+  }
+
+  #needsOf({ isPersistent }: Sending): number {
+    return isPersistent && this.#session.parts.settings.jmsSyncSends ? ROUTED | NEEDS_SYNC : ROUTED
+  }
+
+  #addressed(message: QueueMessage, destination: Destination): QueueMessage {
+    message.exchange = exchangeOf(destination)
+    message.key = keyOf(destination)
+    message.origin = this.#session.origin
+    return message
+  }
+}
+
+function fullQueue({ key }: QueueMessage): Refusal {
+  return new Refusal('resource', `a full queue has refused the message for ${key}`)
+}

@@ -1,0 +1,134 @@
+import { subjectOf } from '../../../access/host-permit.ts'
+import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
+import {
+  JMS_ARGUMENT,
+  NO_LOCAL_ARGUMENT,
+  SELECTOR_ARGUMENT,
+} from '../../../broker/exchanges/model/jms-format.ts'
+import { textOf } from '../../../broker/exchanges/model/table.ts'
+import { idFrom } from '../../../broker/metadata/topic-ids.ts'
+import type { Queue } from '../../../broker/queues/model/queue.ts'
+import { destinationAt, isTemporary } from '../../../protocol/jms/destination.ts'
+import type { Session } from '../model/parts.ts'
+import { Refusal } from '../model/refusal.ts'
+import type { Interest, SubscriptionName } from '../model/requests.ts'
+import { bindingOf, type Destinations } from './destinations.ts'
+
+const NAME_BYTES_MAX = 240
+
+/** A subscription is a queue whose bindings have its topics and its selector. */
+export class Subscriptions {
+  readonly #session: Session
+  readonly #destinations: Destinations
+
+  constructor(session: Session, destinations: Destinations) {
+    this.#session = session
+    this.#destinations = destinations
+  }
+
+  /** Undefined if it does not exist. */
+  interestOf(
+    named: Omit<SubscriptionName, 'isShared'>,
+  ): (Interest & { readonly isShared: boolean }) | undefined {
+    const queue = this.#find(named)
+    if (!queue) return undefined
+    const bindings = this.#bindingsTo(queue)
+    const { [SELECTOR_ARGUMENT]: selector, [NO_LOCAL_ARGUMENT]: origin } = bindings[0]?.arguments ?? {}
+    return {
+      destinations: bindings.map(({ key, source }) => destinationAt({ exchange: source, key })),
+      selector: selector?.toString(),
+      isNoLocal: origin !== undefined,
+      isShared: this.#isShared(queue),
+    }
+  }
+
+  delete(named: Omit<SubscriptionName, 'isShared'>): void {
+    const queue = this.#find(named)
+    if (!queue) throw new Refusal('destination', `the subscription ${named.name} does not exist`)
+    this.#refuseActive(queue, named.name)
+    this.#session.host.queues.delete(queue.name, this.#session)
+    this.#session.permit.audit('queue.delete', subjectOf('queue', queue.name))
+  }
+
+  /** Another interest replaces a subscription, with its messages. */
+  open(interest: Interest, named: SubscriptionName | undefined): Queue {
+    const name = named
+      ? this.#nameOf(named)
+      : `jms.subscriber.${this.#session.parts.random.bytes(16).toString('base64url')}`
+    const bindings = this.#bindingsFor(interest, name)
+    if (!named) return this.#destinations.declare(name, 'connection', 'subscription', bindings)
+    if (named.isDurable && interest.destinations.some(isTemporary))
+      throw new Refusal('destination', 'a temporary topic cannot have a durable subscription')
+    return (
+      this.#resume(named, bindings) ??
+      this.#destinations.declare(
+        name,
+        named.isDurable ? 'durable' : 'transient',
+        named.isShared ? 'shared' : 'subscription',
+        bindings,
+      )
+    )
+  }
+
+  #resume(named: SubscriptionName, bindings: readonly Binding[]): Queue | undefined {
+    const queue = this.#find(named)
+    if (!queue) return undefined
+    if (this.#isShared(queue) !== named.isShared)
+      throw new Refusal(
+        'locked',
+        `the subscription ${named.name} exists, and is ${named.isShared ? 'not ' : ''}shared`,
+      )
+    if (!named.isShared) this.#refuseActive(queue, named.name)
+    return summaryOf(this.#bindingsTo(queue)) === summaryOf(bindings) ? queue : void this.delete(named)
+  }
+
+  /** Any user can state any client id, so only the permission for its topics protects a subscription. */
+  #find(named: Omit<SubscriptionName, 'isShared'>): Queue | undefined {
+    const { host, permit } = this.#session
+    const queue = host.queues.find(this.#nameOf(named))
+    for (const { key, source } of queue ? this.#bindingsTo(queue) : []) {
+      const [topic = ''] = key.split('.')
+      permit.toSubscribe({ exchange: source, key })
+      if (
+        source === 'amq.topic' &&
+        host.name === '/' &&
+        this.#session.parts.broker.bridge.access.destination(topic)
+      )
+        this.#session.checkTopic(topic, 'Sub')
+    }
+    return queue
+  }
+
+  #nameOf({ isDurable, isGlobal, name }: Omit<SubscriptionName, 'isShared'>): string {
+    const { clientId } = this.#session.greeting
+    if (!isGlobal && !clientId) throw new Refusal('invalid', `the subscription ${name} needs a client id`)
+    const owner = isGlobal ? '' : clientId?.replaceAll('%', '%25').replaceAll('.', '%2E')
+    const text = `${owner}.${name}`
+    return `jms.${isDurable ? 'durable' : 'shared'}.${Buffer.byteLength(text) > NAME_BYTES_MAX ? idFrom(text) : text}`
+  }
+
+  #bindingsFor({ destinations, isNoLocal, selector }: Interest, queue: string): Binding[] {
+    const table = {
+      ...(selector?.trim() && { [SELECTOR_ARGUMENT]: selector }),
+      ...(isNoLocal && { [NO_LOCAL_ARGUMENT]: this.#session.origin }),
+    }
+    return destinations.map((topic) => bindingOf(topic, queue, table))
+  }
+
+  #bindingsTo({ name }: Queue): Binding[] {
+    return [...this.#session.host.bindings.to('queue', name)]
+  }
+
+  #isShared(queue: Queue): boolean {
+    return this.#session.host.queues.definitionOf(queue).arguments[JMS_ARGUMENT] === 'shared'
+  }
+
+  #refuseActive(queue: Queue, name: string): void {
+    if (this.#session.host.queues.statusOf(queue).consumers > 0)
+      throw new Refusal('locked', `the subscription ${name} has a consumer`)
+  }
+}
+
+function summaryOf(bindings: readonly Binding[]): string {
+  return [...new Set(bindings.map((each) => textOf([each.source, each.key, each.arguments])))].sort().join()
+}

@@ -1,0 +1,66 @@
+import type { Delivery } from '../../../broker/queues/model/receiver.ts'
+import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import { Refusal } from '../model/refusal.ts'
+import type { Sending, Verdict } from '../model/requests.ts'
+
+/** The engine stores a transaction at once, and takes this much and one more message. */
+const BYTES_MAX = 16 * 1024 * 1024
+/** An estimate of the objects of a transaction, or of one of its messages. */
+const ITEM_BYTES = 256
+
+/** A message that has left its consumer for a transaction. */
+interface Settlement {
+  readonly holder: { takeBack(tag: number, delivery: Delivery): void }
+  readonly tag: number
+  readonly delivery: Delivery
+  readonly verdict: Verdict
+}
+
+/** Sends and acknowledgements that wait for `JmsClient.commit`. */
+export class Transaction {
+  readonly sendings: Sending[] = []
+  readonly settlements: Settlement[] = []
+  /** Set this to make the commit fail, as a refused send does. */
+  failure: Refusal | undefined
+  /** Whether a rollback leaves the messages with their consumers, instead of delivering them again. */
+  readonly #keepsDelivered: boolean
+  readonly #peer: PeerConnection
+  #bytes = 0
+
+  constructor(peer: PeerConnection, keepsDelivered: boolean) {
+    this.#peer = peer
+    this.#keepsDelivered = keepsDelivered
+    this.#count(ITEM_BYTES)
+  }
+
+  add(sending: Sending): void {
+    if (this.#bytes > BYTES_MAX)
+      throw new Refusal('resource', `the transaction is larger than ${BYTES_MAX} bytes; commit more often`)
+    this.sendings.push(copyOf(sending))
+    this.#count((ITEM_BYTES + sending.message.wholeBytes) * sending.destinations.length)
+  }
+
+  end(isCommitted: boolean): void {
+    for (const { delivery, holder, tag, verdict } of this.settlements.splice(0)) {
+      if (!isCommitted && this.#keepsDelivered) holder.takeBack(tag, delivery)
+      else settle(delivery, isCommitted ? verdict : 'returned')
+    }
+    this.sendings.length = 0
+    this.#count(-this.#bytes)
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes
+    this.#peer.countMemory(bytes)
+  }
+}
+
+export function copyOf({ destinations, isPersistent, message, producer, sequence }: Sending): Sending {
+  return { message: message.copy(), destinations: [...destinations], isPersistent, producer, sequence }
+}
+
+export function settle(delivery: Delivery, verdict: Verdict): void {
+  if (verdict === 'consumed') delivery.ack()
+  else if (verdict === 'rejected') delivery.reject()
+  else delivery.release(verdict === 'returned')
+}

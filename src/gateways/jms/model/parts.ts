@@ -1,0 +1,51 @@
+import type { AccessControl } from '../../../access/access-control.ts'
+import type { HostPermit } from '../../../access/host-permit.ts'
+import type { HostAccounts } from '../../../auth/host-accounts.ts'
+import type { Logger, Random } from '../../../base/host.ts'
+import type { Turn } from '../../../base/turn.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Actor } from '../../../broker/exchanges/model/clients.ts'
+import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
+import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import type { PassedClients } from '../../contract/passed-clients.ts'
+import type { SendWindow } from '../../contract/send-window.ts'
+import type { Refusal } from './refusal.ts'
+import type { Greeting } from './requests.ts'
+import type { JmsSettings } from './settings.ts'
+
+/** What the connections of a gateway share. */
+export interface JmsParts {
+  readonly broker: Broker
+  readonly access: AccessControl
+  readonly accounts: HostAccounts
+  readonly settings: JmsSettings
+  readonly turn: Turn
+  readonly log: Logger
+  readonly random: Random
+  readonly passed: PassedClients
+  /** See `WindowOwner`. */
+  largestBytes: number
+}
+
+/** A token stands for a request, such as its command id. */
+export interface ClientPeer<Token> extends PeerConnection {
+  readonly isTls: boolean
+  /** Results come in the order of their requests. A refused send without a token has an empty list. */
+  answer(tokens: readonly Token[], refusal: Refusal | undefined): void
+  fail(error: unknown): void
+}
+
+/** A client in a virtual host, as its parts see it. */
+export interface Session extends Actor {
+  readonly parts: JmsParts
+  readonly peer: PeerConnection
+  readonly greeting: Greeting
+  readonly host: VirtualHost
+  readonly permit: HostPermit
+  readonly window: SendWindow
+  /** See `QueueMessage.origin`. */
+  readonly origin: string
+  readonly isEnded: boolean
+  /** Logs and audits an error. */
+  refusalOf(error: unknown): Refusal
+}

@@ -1,0 +1,87 @@
+// What a gateway passes to its `JmsClient`.
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { Destination } from '../../../protocol/jms/destination.ts'
+import type { Refusal } from './refusal.ts'
+
+export interface Greeting {
+  /** `AMQP 1.0`, `STOMP 1.2`. */
+  readonly protocol: string
+  /** Default: the default host, which a name that no virtual host has also means. */
+  readonly host?: string | undefined
+  /** A second connection with it is refused, unless `sharesClientId`. */
+  readonly clientId?: string | undefined
+  readonly sharesClientId?: boolean
+  /** The same after a failover. The new connection ends the old one. */
+  readonly connectionId?: string
+  readonly mechanism: string
+  readonly heartbeatSeconds: number
+  /** For the tools. See `ListedClient`. */
+  readonly product: string
+  readonly version: string
+  readonly language: string
+}
+
+/** It is needed only during the call, so one object can serve all sends. */
+export interface Sending {
+  /** With `format`, head, body, `priority`, `ttlMs` and `delayMs`. */
+  message: QueueMessage
+  destinations: readonly Destination[]
+  isPersistent: boolean
+  /** From `JmsClient.producerOf`. A send whose `sequence` is not above its last one is only confirmed. */
+  producer: string | undefined
+  sequence: number
+}
+
+export interface SubscriptionName {
+  readonly name: string
+  readonly isDurable: boolean
+  readonly isShared: boolean
+  /** Whether it is the same for all client ids. */
+  readonly isGlobal: boolean
+}
+
+/** What a consumer gets. A subscription keeps it. */
+export interface Interest {
+  /** Names can have wildcards. */
+  readonly destinations: readonly Destination[]
+  readonly selector?: string | undefined
+  readonly isNoLocal?: boolean
+}
+
+export interface ConsumerOrder extends Interest {
+  /** For the tools. */
+  readonly tag: string
+  readonly prefetch: number
+  /** For topics. Default: a subscription that ends with the consumer. */
+  readonly subscription?: SubscriptionName | undefined
+  /** Whether a message is consumed with its delivery. */
+  readonly isPresettled?: boolean
+  readonly isBrowser?: boolean
+  readonly isExclusive?: boolean
+  readonly priority?: number
+}
+
+/** Valid during one `deliver`. */
+export interface Dispatch {
+  /** Ascends within a connection, from 1. */
+  tag: number
+  /** Earlier deliveries that an application may have seen. */
+  redeliveries: number
+  /** By the wall clock. 0: never. */
+  expiresMs: number
+  /** That of the queue, or for a subscription that of the message. */
+  destination: Destination
+}
+
+/** The gateway's side of a consumer. Its methods must not throw. */
+export interface Sink {
+  /** How many messages it takes now. Call `JmsConsumer.resume` when that rises from 0. */
+  readonly credit: number
+  /** `hosts.formats.jms(message.format)` reads a message of another protocol. */
+  deliver(message: QueueMessage, dispatch: Dispatch): void
+  /** Called when the broker has closed the consumer. */
+  ended(refusal: Refusal): void
+}
+
+/** `released`: no application has seen it. `returned`: one may have. `rejected`: it becomes a dead letter. */
+export type Verdict = 'consumed' | 'released' | 'returned' | 'rejected'
