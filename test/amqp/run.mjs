@@ -26,7 +26,7 @@ function main() {
   const seeds = list(given.seeds ?? (given.short ? '1-6' : '1-40')).flatMap(numbersIn)
   const problem = seeds.length === 0 ? `--seeds must be numbers or ranges, got ${given.seeds}` : undefined
   const peer = { name: 'rabbitmq', install: installRabbitmq }
-  return runSuites({ name: 'amqp', given, suites, peer, problem, more: { seeds } })
+  return runSuites({ name: 'amqp', given, suites, peers: [peer], problem, more: { seeds } })
 }
 
 function numbersIn(range) {

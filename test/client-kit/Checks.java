@@ -13,6 +13,8 @@ import java.util.concurrent.TimeUnit;
 final class Checks {
     static final String URL = System.getenv("BROKER_URL");
     static final int WAIT_MS = 30_000;
+    /** For each check. */
+    static int limitMs = 2 * WAIT_MS;
 
     private static final Map<String, Body> CHECKS = new LinkedHashMap<>();
 
@@ -36,7 +38,7 @@ final class Checks {
                 threads.submit(() -> {
                     body.run(name);
                     return null;
-                }).get(2 * WAIT_MS, TimeUnit.MILLISECONDS);
+                }).get(limitMs, TimeUnit.MILLISECONDS);
                 Control.ok(name, System.currentTimeMillis() - startMs);
             } catch (Exception reason) {
                 reason.printStackTrace();

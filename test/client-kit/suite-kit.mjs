@@ -1,4 +1,4 @@
-// Makes the suites of test/amqp and test/mqtt. A suite has:
+// Makes the suites of test/amqp, test/jms and test/mqtt. A suite has:
 //
 //     name           for --only
 //     needs          functions that download and build what it requires. Nothing of the results is committed
@@ -67,14 +67,21 @@ export class SuiteKit {
     return { name, names, run }
   }
 
-  /** The checks of `java/MAIN.java`. */
-  java(name, main) {
+  /**
+   * The checks of `java/MAIN.java`.
+   * @param also further classes whose checks it runs
+   * @param jars a folder with a pom.xml, whose jars precede the others
+   * @param options for the broker, and `limitMs`
+   */
+  java(name, main, { also = [], jars, ...options } = {}) {
+    const classPath = jars ? `${jars}/target/lib/*:${this.#classPath}` : this.#classPath
+    const sources = [main, ...also].map((each) => join(this.#java, `${each}.java`))
     return {
       name,
-      needs: [this.#buildJava],
-      names: () => namesIn([join(this.#java, `${main}.java`)], /\bcheck\("([\w-]+)"/g),
+      needs: [this.#buildJava, ...(jars ? [(logDir) => downloadJars(logDir, jars)] : [])],
+      names: () => namesIn(sources, /\bcheck\("([\w-]+)"/g),
       run: (given) =>
-        this.#run(given, ['java', ...jvmOptions(given.dir), '-cp', this.#classPath, `interop.${main}`]),
+        this.#run(given, ['java', ...jvmOptions(given.dir), '-cp', classPath, `interop.${main}`], options),
     }
   }
 
@@ -91,8 +98,12 @@ export class SuiteKit {
   }
 
   /** Runs a program that reports its checks as those of the interop suite do. */
-  #run({ name, dir, kind, checks, report }, [command, ...args]) {
-    return this.#withBroker({ kind, dir }, (target) =>
+  #run(
+    { name, dir, kind, checks, report },
+    [command, ...args],
+    { limitMs = PROGRAM_MS_MAX, ...options } = {},
+  ) {
+    return this.#withBroker({ kind, dir, ...options }, (target) =>
       runProgram({
         suite: name,
         command,
@@ -100,7 +111,7 @@ export class SuiteKit {
         env: { ...target.env, PYTHONPATH: KIT },
         cwd: dir,
         logFile: join(dir, 'client.log'),
-        limitMs: PROGRAM_MS_MAX,
+        limitMs,
         target,
         report,
       }),

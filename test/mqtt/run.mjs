@@ -18,4 +18,4 @@ Exit code: 0 all passed, 1 some failed, 2 the suite could not run.
 const peer = { name: 'mosquitto', install: installMosquitto }
 const given = optionsOf('test:mqtt', { mosquitto: { type: 'boolean' } })
 if (given?.help) process.stdout.write(help)
-else process.exitCode = given ? await runSuites({ name: 'mqtt', given, suites, peer }) : 2
+else process.exitCode = given ? await runSuites({ name: 'mqtt', given, suites, peers: [peer] }) : 2

@@ -1,0 +1,96 @@
+// Starts what a suite runs against: TernMQ, ActiveMQ Classic or Artemis.
+import { join } from 'node:path'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
+import { ServerProcess } from '#ternmq/test/harness/server-process.ts'
+import { Ending } from '#ternmq/test/harness/test-end.ts'
+import { startServer } from '../../client-kit/ternmq.mjs'
+import { downloadJars } from '../../interop/runner/build.mjs'
+import { QUICK_JVM } from '../../interop/runner/jvm.mjs'
+import { projectDir } from '../../interop/runner/places.mjs'
+import { certificates } from '../../interop/runner/settings.mjs'
+
+export const FOLDER = join(projectDir, 'test/jms')
+
+export const peers = ['classic', 'artemis'].map((name) => ({
+  name,
+  install: (logDir) => downloadJars(logDir, join(FOLDER, name)),
+}))
+
+/**
+ * Starts a broker, passes it to `use` and kills it afterwards. The broker has:
+ *     kind, ports        `openwire`, `amqp` and `stomp`. TernMQ's also accept TLS
+ *     server             TernMQ's `BrokerProcess`
+ *     killAndStart()     kill -9 of the broker or the leader, and a start with the same ports and data
+ *     env                environment variables for the test programs
+ * @param options `kind`, `dir`, `env`, and for TernMQ `settings` and `shape`. With `raft`, the ports are those of a follower
+ */
+export async function withBroker({ env, ...options }, use) {
+  const ending = new Ending()
+  try {
+    const { all, ports, ...broker } = await (options.kind === 'ternmq' ? startTernmq : startPeer)(
+      ending,
+      options,
+    )
+    const urlsOf = (list, suffix) => ({
+      [`OPENWIRE_${suffix}`]: list.map(({ openwire }) => `tcp://localhost:${openwire}`).join(),
+      [`AMQP_${suffix}`]: list.map(({ amqp }) => `amqp://localhost:${amqp}`).join(),
+    })
+    const own = {
+      BROKER_KIND: options.kind,
+      BROKER_CA: join(certificates, 'ca.pem'),
+      STOMP_PORT: ports.stomp,
+    }
+    await use({
+      ...broker,
+      ports,
+      kind: options.kind,
+      env: { ...urlsOf([ports], 'URL'), ...urlsOf(all, 'URLS'), ...own, ...env },
+    })
+  } finally {
+    await ending.run()
+  }
+}
+
+function portsOf({ broker, http, spare }) {
+  return { openwire: broker, amqp: http, stomp: spare }
+}
+
+async function startTernmq(t, options) {
+  const all = []
+  const { cluster, ports, server } = await startServer(t, options, (free) => {
+    all.push(portsOf(free))
+    return Object.fromEntries(
+      Object.entries(portsOf(free)).map(([name, port]) => [`${name}ListenPort`, port]),
+    )
+  })
+  const killAndStart = async () => {
+    const victim = cluster ? await cluster.leader() : server
+    await victim.kill()
+    await victim.start()
+  }
+  return { all, killAndStart, server, ports: portsOf(ports) }
+}
+
+async function startPeer(t, { dir, kind }) {
+  const ports = portsOf(await freePorts())
+  const argv = [
+    'java',
+    ...QUICK_JVM,
+    '-Xmx512m',
+    '-cp',
+    join(FOLDER, kind, 'target/lib/*'),
+    join(FOLDER, kind, 'Server.java'),
+  ]
+  let running
+  const killAndStart = async () => {
+    await running?.stop('SIGKILL')
+    running = new ServerProcess(t, Object.values(ports).map(String), {
+      argv,
+      cwd: dir,
+      logPath: join(dir, `${kind}.log`),
+    })
+    await running.reached(() => running.stdout.includes('the peer is ready'), 'ready')
+  }
+  await killAndStart()
+  return { all: [ports], killAndStart, ports }
+}

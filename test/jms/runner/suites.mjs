@@ -1,0 +1,18 @@
+import { join } from 'node:path'
+import { SuiteKit } from '../../client-kit/suite-kit.mjs'
+import { FOLDER, withBroker } from './brokers.mjs'
+
+const kit = new SuiteKit({ folder: 'test/jms', withBroker })
+const also = ['JmsChecks', 'ContentChecks']
+
+export function suitesWith(kills) {
+  const killing = { env: { KILLS: kills }, limitMs: (kills + 4) * 30_000 }
+  return [
+    kit.java('openwire', 'OpenWireChecks', { also }),
+    kit.java('openwire5', 'OpenWireChecks', { also, jars: join(FOLDER, 'client5') }),
+    kit.java('qpid', 'QpidChecks', { also }),
+    kit.java('mixed', 'MixedChecks'),
+    kit.java('kills', 'KillChecks', killing),
+    { ...kit.java('leaders', 'KillChecks', { ...killing, shape: 'raft' }), isTernmqOnly: true },
+  ]
+}
