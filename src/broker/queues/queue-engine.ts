@@ -190,6 +190,11 @@ export class QueueEngine extends EngineLifecycle {
     return this.requireTerm().dispatchers.subscribe(queue, receiver)
   }
 
+  /** Shows the ready messages to a browser, and then new ones. The outcomes of its deliveries do nothing. */
+  watch(queue: Queue, _receiver: Receiver): Subscription {
+    throw new MqError('invalidParameter', `browsers of ${queue.name} are not implemented`)
+  }
+
   /** Asks for the first message, which can be one that was just published. */
   take(queue: Queue, taker: Taker): void {
     this.requireTerm().dispatchers.take(queue, taker)
