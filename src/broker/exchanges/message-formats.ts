@@ -1,12 +1,27 @@
 import { MqError } from '../../base/errors.ts'
-import type { HeadFormat, MessageFormat } from './model/message-format.ts'
+import { JmsHeads } from './formats/jms-heads.ts'
+import type { JmsFormat } from './model/jms-format.ts'
+import { DEFAULT_FORMAT, type HeadFormat, type MessageFormat } from './model/message-format.ts'
 
 /** The formats that the protocols have added. */
 export class MessageFormats {
   readonly #byId = new Map<number, MessageFormat | HeadFormat>()
+  readonly #jms = new Map<number, JmsFormat>()
 
   add(format: MessageFormat | HeadFormat): void {
     this.#byId.set(format.id, format)
+  }
+
+  addJms(format: JmsFormat): void {
+    this.#jms.set(format.id, format)
+    if (format.id !== DEFAULT_FORMAT) this.add(new JmsHeads(format))
+  }
+
+  /** Also for the default format. @throws MqError notSupported */
+  jms(id: number): JmsFormat {
+    const format = this.#jms.get(id)
+    if (!format) throw new MqError('notSupported', `JMS clients cannot use message format ${id}`)
+    return format
   }
 
   /** @throws MqError notSupported */

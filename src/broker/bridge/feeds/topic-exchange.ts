@@ -1,4 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
+import { isShort } from '../../exchanges/formats/host-head.ts'
 import type { Actor } from '../../exchanges/model/clients.ts'
 import { type Binding, DEFAULT_HOST, TOPIC_EXCHANGE } from '../../exchanges/model/definitions.ts'
 import { unmet } from '../../exchanges/model/host-error.ts'
@@ -13,7 +14,6 @@ import { DefinitionKind, type TopicSpread } from '../model/bridge-parts.ts'
 import { DefinedMap } from '../model/defined-map.ts'
 import type { Destination } from '../model/other-groups.ts'
 import { forExchange } from '../records/conversions.ts'
-import { isShort } from '../records/host-head.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Audience, TopicFeeds } from './topic-feeds.ts'
 

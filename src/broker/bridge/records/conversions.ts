@@ -1,4 +1,6 @@
 // A message changes its format when it crosses, so each queue has only that of its consumers (docs/mqtt/topics.md).
+
+import { FittingHeaders, isShort } from '../../exchanges/formats/host-head.ts'
 import type { MessageFormats } from '../../exchanges/message-formats.ts'
 import { TOPIC_EXCHANGE } from '../../exchanges/model/definitions.ts'
 import { DEFAULT_FORMAT, type MessageProperties } from '../../exchanges/model/message-format.ts'
@@ -7,7 +9,6 @@ import { QueueMessage } from '../../queues/model/queue-message.ts'
 import { keyOfName, nameOfKey, type Origin } from '../../sessions/model/foreign.ts'
 import { SESSION_FORMAT } from '../../sessions/model/names.ts'
 import type { Qos } from '../../sessions/model/options.ts'
-import { FittingHeaders, isShort } from './host-head.ts'
 
 /** The message of a session as one of the exchange. */
 export function forExchange(

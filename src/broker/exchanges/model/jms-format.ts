@@ -9,6 +9,10 @@ export const JMS_ARGUMENT = 'x-jms'
 export const SELECTOR_ARGUMENT = 'x-jms-selector'
 export const NO_LOCAL_ARGUMENT = 'x-jms-no-local'
 
+/** The headers that have the group of a message in the default format. */
+export const GROUP_HEADER = 'JMSXGroupID'
+export const SEQUENCE_HEADER = 'JMSXGroupSeq'
+
 /**
  * Reads messages that are stored as a JMS or STOMP client has sent them. No method throws: the gateway has checked the
  * head, and a malformed body counts as bytes. Results are valid as long as the message.

@@ -16,8 +16,17 @@ import type { WireWriter } from './wire-writer.ts'
 /** Tables and arrays within each other. */
 export const DEPTH_MAX = 64
 
+/** The type and the content of a value. */
+export class EncodedValue {
+  readonly bytes: Buffer
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes
+  }
+}
+
 /** Fields to set. Undefined removes one. */
-export type TableChanges = Readonly<Record<string, Value | Buffer | undefined>>
+export type TableChanges = Readonly<Record<string, Value | Buffer | EncodedValue | undefined>>
 
 const codeOf = (type: string): number => type.charCodeAt(0)
 
@@ -107,7 +116,7 @@ function copyUnchanged(writer: WireWriter, changes: TableChanges, base: WireRead
 }
 
 /** Integers have 64 bits, because Java programs cast RabbitMQ's counters to `Long`. */
-function writeValue(writer: WireWriter, value: Value | Buffer): void {
+function writeValue(writer: WireWriter, value: Value | Buffer | EncodedValue): void {
   if (typeof value === 'string') writer.octet(TEXT).longstr(value)
   else if (value instanceof Uint8Array) writer.octet(BYTES).longstr(value)
   else if (typeof value === 'boolean') writer.octet(codeOf('t')).octet(Number(value))
@@ -115,6 +124,7 @@ function writeValue(writer: WireWriter, value: Value | Buffer): void {
   else if (typeof value === 'number') writer.octet(codeOf('d')).double(value)
   else if (value === null) writer.octet(codeOf('V'))
   else if (value instanceof Timestamp) writer.octet(codeOf('T')).longlong(value.seconds)
+  else if (value instanceof EncodedValue) writer.raw(value.bytes)
   else if (isList(value))
     writer.octet(ARRAY).sized(() => {
       for (const each of value) writeValue(writer, each)

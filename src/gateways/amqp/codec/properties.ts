@@ -77,6 +77,16 @@ export function headWith(changes: HeadChanges, base = new WireReader(EMPTY_HEAD)
   return head
 }
 
+/** Moves from the start of a head to a property. @returns whether the head has it */
+export function seekProperty(head: WireReader, wanted: Name): boolean {
+  const flags = head.short()
+  for (const { flag, name, type } of PROPERTIES) {
+    if (name === wanted) return (flags & flag) !== 0
+    if (flags & flag) skipProperty(head, type)
+  }
+  return false
+}
+
 export function skipProperty(head: WireReader, type: Property['type']): void {
   if (type === 'shortstr') head.skip(head.octet())
   else if (type === 'table') head.skip(head.long())

@@ -34,6 +34,11 @@ export class WireWriter {
     return this.#advance(8)
   }
 
+  float(value: number): this {
+    this.#room(4).writeFloatBE(value, this.#at)
+    return this.#advance(4)
+  }
+
   double(value: number): this {
     this.#room(8).writeDoubleBE(value, this.#at)
     return this.#advance(8)
