@@ -134,7 +134,8 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     let isDone = false
     void this.#inTurn(async () => {
       await this.#publisher?.confirm()
-      if (this.#publisher?.isBehind === false) await this.#publisher.publishSnapshot()
+      if (this.#publisher?.isBehind) throw new MqError('busy', 'the log is not sorted as far as the bucket')
+      await this.#publisher?.publishSnapshot()
     })
       .catch((error) =>
         host.log.warn({ error: messageOf(error) }, 'the bucket lacks the last messages until the next start'),

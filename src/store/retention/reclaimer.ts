@@ -90,6 +90,11 @@ export class Reclaimer {
     return this.#tierSpace.evict(() => this.pressure() !== 'none')
   }
 
+  /** For a call beside a step, which may have just downloaded a segment. */
+  async evictIfFilling(): Promise<void> {
+    if (this.pressure() !== 'none') await this.evict()
+  }
+
   /** The keeper, if records can die at another time than their log files. */
   get keeper(): Keeper | undefined {
     const { deletions, keeper, settings } = this.#parts.store

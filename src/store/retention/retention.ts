@@ -158,7 +158,7 @@ export class Retention {
     // the run under way can be waiting for a bucket that does not respond
     if (!this.#timer && this.#parts.store.tier?.isOn && !this.#isStopped)
       this.#reclaimer
-        .evict()
+        .evictIfFilling()
         .catch((error) =>
           this.#host.log.warn({ error: messageOf(error) }, 'could not delete an uploaded segment'),
         )
