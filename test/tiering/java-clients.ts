@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { jarsOf } from '../harness/maven.ts'
 import { runTool } from '../harness/run-tool.ts'
 import { type TestEnd, testFolder } from '../harness/test-end.ts'
 import { type Ask, startJava } from './java-program.ts'
@@ -15,7 +16,6 @@ const JVM = [
   '-XX:+UnlockDiagnosticVMOptions',
   '-XX:-BytecodeVerificationRemote',
 ]
-const COPY_JARS = 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies'
 
 interface Progress {
   readonly sentBytes: number
@@ -28,14 +28,7 @@ export type Clients = (command: string) => Promise<Progress>
 
 export async function buildClients(): Promise<void> {
   const sources = readdirSync(DIR).filter((name) => name.endsWith('.java'))
-  await make('lib', ['pom.xml'], 'env', [
-    `MAVEN_OPTS=${JVM.join(' ')}`,
-    'mvn',
-    '-B',
-    '-q',
-    COPY_JARS,
-    '-DoutputDirectory=target/lib',
-  ])
+  await jarsOf(DIR)
   await make('classes', sources, 'javac', [
     ...JVM.map((option) => `-J${option}`),
     ...['-proc:none', '-cp', CLASS_PATH, '-d', 'target/classes', ...sources],

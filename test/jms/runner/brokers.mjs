@@ -1,7 +1,7 @@
 // Starts what a suite runs against: TernMQ, ActiveMQ Classic or Artemis.
 import { join } from 'node:path'
+import { Activemq, jmsPortsOf, listenersAt } from '#ternmq/test/harness/activemq.ts'
 import { freePorts } from '#ternmq/test/harness/free-ports.ts'
-import { ServerProcess } from '#ternmq/test/harness/server-process.ts'
 import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { startServer } from '../../client-kit/ternmq.mjs'
 import { downloadJars } from '../../interop/runner/build.mjs'
@@ -51,46 +51,22 @@ export async function withBroker({ env, ...options }, use) {
   }
 }
 
-function portsOf({ broker, http, spare }) {
-  return { openwire: broker, amqp: http, stomp: spare }
-}
-
 async function startTernmq(t, options) {
   const all = []
   const { cluster, ports, server } = await startServer(t, options, (free) => {
-    all.push(portsOf(free))
-    return Object.fromEntries(
-      Object.entries(portsOf(free)).map(([name, port]) => [`${name}ListenPort`, port]),
-    )
+    all.push(jmsPortsOf(free))
+    return listenersAt(jmsPortsOf(free))
   })
   const killAndStart = async () => {
     const victim = cluster ? await cluster.leader() : server
     await victim.kill()
     await victim.start()
   }
-  return { all, killAndStart, server, ports: portsOf(ports) }
+  return { all, killAndStart, server, ports: jmsPortsOf(ports) }
 }
 
 async function startPeer(t, { dir, kind }) {
-  const ports = portsOf(await freePorts())
-  const argv = [
-    'java',
-    ...QUICK_JVM,
-    '-Xmx512m',
-    '-cp',
-    join(FOLDER, kind, 'target/lib/*'),
-    join(FOLDER, kind, 'Server.java'),
-  ]
-  let running
-  const killAndStart = async () => {
-    await running?.stop('SIGKILL')
-    running = new ServerProcess(t, Object.values(ports).map(String), {
-      argv,
-      cwd: dir,
-      logPath: join(dir, `${kind}.log`),
-    })
-    await running.reached(() => running.stdout.includes('the peer is ready'), 'ready')
-  }
-  await killAndStart()
-  return { all: [ports], killAndStart, ports }
+  const ports = jmsPortsOf(await freePorts())
+  const peer = await Activemq.start(t, { dir, kind, ports, jvm: QUICK_JVM })
+  return { all: [ports], killAndStart: () => peer.killAndStart(), ports }
 }

@@ -1,0 +1,10 @@
+// Measures JMS clients beside ActiveMQ Classic, and the start of a broker with all ports.
+import { measureMessages } from './jms/messages.ts'
+import { measureStart } from './jms/start.ts'
+import { runParts } from './parts/bench.ts'
+
+await runParts({
+  name: 'jms',
+  parts: { messages: measureMessages, start: measureStart },
+  peers: { classic: 'ActiveMQ Classic 6.1.8' },
+})
