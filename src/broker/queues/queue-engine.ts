@@ -191,8 +191,8 @@ export class QueueEngine extends EngineLifecycle {
   }
 
   /** Shows the ready messages to a browser, and then new ones. The outcomes of its deliveries do nothing. */
-  watch(queue: Queue, _receiver: Receiver): Subscription {
-    throw new MqError('invalidParameter', `browsers of ${queue.name} are not implemented`)
+  watch(queue: Queue, receiver: Receiver): Subscription {
+    return this.requireTerm().dispatchers.watch(queue, receiver)
   }
 
   /** Asks for the first message, which can be one that was just published. */
@@ -209,7 +209,10 @@ export class QueueEngine extends EngineLifecycle {
     const dispatcher = this.term?.dispatchers.find(queue)
     const cursors = queue
       .lists()
-      .map((list) => dispatcher?.cursorOf(list) ?? new QueueCursor(list, this.state.doubtedEnd))
+      .map(
+        (list) =>
+          dispatcher?.cursorOf(list) ?? new QueueCursor(list, this.state.doubtedEnd, this.rulesOf(queue)),
+      )
     return browse(cursors, request, {
       read: (id) => reader.copyOf(id, queue.id),
       slices: new WorkSlices(this.parts.clock),

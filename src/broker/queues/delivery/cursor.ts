@@ -1,11 +1,9 @@
-import { pushRun, type Runs } from '../model/runs.ts'
+import { NO_ID, pushRun, type Runs } from '../model/runs.ts'
 
-const RUNS_AHEAD = 128
+export const RUNS_AHEAD = 128
 
 /** Messages of other queues that are read in passing, instead of beginning another read. */
-const SKIPPED_MAX = 8
-
-const NO_ID = Number.MAX_SAFE_INTEGER
+export const SKIPPED_MAX = 8
 
 /** The ids of unfinished messages, in ascending order. */
 export interface IdList {

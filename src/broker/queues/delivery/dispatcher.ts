@@ -2,11 +2,15 @@ import type { MessageList, Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import type { DeathReason, QueueRules } from '../model/queue-rules.ts'
 import type { Receiver, Taker } from '../model/receiver.ts'
+import { idsOf } from '../model/runs.ts'
+import type { Browser } from './browser.ts'
 import { Consumers } from './consumers.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
+import { expiryOf, mayExpire } from './expiry.ts'
 import { Lease, type Outcome } from './lease.ts'
 import { QueueCursor } from './queue-cursor.ts'
 import { Removals } from './removals.ts'
+import { Selection } from './selection.ts'
 
 /** Passes the messages of one queue to its consumers, and applies its rules. It exists only while the queue has work. */
 export class Dispatcher {
@@ -17,8 +21,12 @@ export class Dispatcher {
   readonly cursors: QueueCursor[] = []
   /** Engine time of the last use by a client. */
   usedMs = Number.NEGATIVE_INFINITY
+  browsers: Map<Receiver, Browser> | undefined
   readonly #parts: DeliveryParts
   readonly #removals: Removals
+  #selection: Selection | undefined
+  /** The calls of `whenDry`, each with the next message id at its time. */
+  #dryCalls: Map<Receiver, { readonly callback: () => void; readonly end: number }> | undefined
   #deliveredCount = 0
   #overtakes = 0
   /** Whether consumers were waiting when the ready messages arrived. These do not expire during their own commit. */
@@ -54,18 +62,55 @@ export class Dispatcher {
 
   cursorOf(list: MessageList): QueueCursor {
     for (const cursor of this.cursors) if (cursor.list === list) return cursor
-    const cursor = new QueueCursor(list, this.#parts.state.doubtedEnd)
+    const cursor = new QueueCursor(list, this.#parts.state.doubtedEnd, this.#parts.rulesOf(this.queue))
     this.cursors.push(cursor)
     this.cursors.sort((one, other) => other.list.level - one.list.level)
     return cursor
   }
 
-  /** Delivers or removes one message. @returns false if there is no work now */
+  add(consumer: Receiver): void {
+    this.consumers.add(consumer)
+    this.#selection?.changed(consumer)
+  }
+
+  /** @returns whether it was a consumer or browser */
+  remove(receiver: Receiver): boolean {
+    this.#dryCalls?.delete(receiver)
+    if (!this.consumers.remove(receiver)) return this.browsers?.delete(receiver) === true
+    this.#selection?.changed(receiver)
+    return true
+  }
+
+  /** See `Subscription.whenDry`. */
+  whenDry(receiver: Receiver, callback: () => void): void {
+    if (!this.consumers.has(receiver) && !this.browsers?.has(receiver)) return
+    this.#dryCalls ??= new Map()
+    this.#dryCalls.set(receiver, { callback, end: this.#parts.journal.messages.queue.nextOffset })
+    this.#parts.agenda.wake(this.queue)
+  }
+
+  reportDry(): void {
+    const calls = this.#dryCalls
+    if (!calls?.size) return
+    for (const [receiver, call] of [...calls]) {
+      if (this.queue.isDeleted || calls.get(receiver) !== call) continue
+      if (!this.#isDry(receiver, Math.max(call.end, this.#parts.journal.readableEnd))) continue
+      calls.delete(receiver)
+      call.callback()
+    }
+  }
+
+  /** Delivers, skips or removes one message. @returns false if there is no work now */
   step(nowMs: number): boolean {
     if (this.#removals.isDue) return this.#removals.continue()
     const rules = this.#parts.rulesOf(this.queue)
+    if (this.consumers.hasResting && this.#hasFresh()) this.consumers.wake()
     const consumer = this.consumers.next(this.#deliveredCount === 0)
-    const cursor = this.#nextCursor(rules)
+    const cursor = this.#nextCursor(rules, consumer)
+    if (!cursor && consumer && this.#selection && this.#nextCursor(rules, undefined)) {
+      this.consumers.rest(consumer)
+      return true
+    }
     if (!cursor || !consumer) this.#isFlowing = consumer !== undefined
     if (!cursor) {
       while (this.takers.length > 0) this.takers.shift()?.empty()
@@ -95,23 +140,34 @@ export class Dispatcher {
     const { edits } = this.#parts
     const { queue, readyCount } = this
     for (const cursor of this.cursors) {
-      for (const id of cursor.released) edits.remove(queue, cursor.list, id, 0)
+      edits.removeRuns(queue, cursor.list, cursor.passedRuns())
       edits.cut(queue, cursor.list, cursor.position, cursor.readyBytes)
       cursor.purged()
     }
+    this.#selection?.purged()
     return readyCount
   }
 
   /** Leaves all that must be remembered in the lists. */
   close(): void {
     const { edits } = this.#parts
-    for (const { deliveredEnd, list, position } of this.cursors) {
-      if (list.mark > deliveredEnd) {
-        list.mark = deliveredEnd
+    for (const cursor of this.cursors) {
+      const { lastMark, list, position } = cursor
+      if (this.unackedCount > 0) this.#flagHeld(cursor)
+      if (list.mark > lastMark) {
+        list.mark = lastMark
         edits.touch(this.queue, list, false)
       }
       if (position > 0) edits.write(list)
     }
+  }
+
+  #flagHeld(cursor: QueueCursor): void {
+    const { edits } = this.#parts
+    const { list } = cursor
+    edits.write(list)
+    for (const id of idsOf(cursor.unmarkedRuns()))
+      if (!list.returns?.has(id)) edits.setReturns(this.queue, list, id, 0)
   }
 
   #release(lease: Lease, isCounted: boolean): void {
@@ -120,14 +176,34 @@ export class Dispatcher {
     const { countsReturns, returnsMax } = rulesOf(this.queue)
     if (isCounted && countsReturns) edits.setReturns(this.queue, cursor.list, id, returnCount + 1)
     if (isCounted && returnCount >= returnsMax) this.#removals.kill(lease, 'returned')
-    else cursor.release(id, bytes)
+    else {
+      cursor.release(id, bytes)
+      this.#selection?.released(cursor, id)
+    }
     agenda.wake(this.queue)
   }
 
-  #nextCursor({ overtakesMax }: QueueRules): QueueCursor | undefined {
+  #isDry(receiver: Receiver, end: number): boolean {
+    const browser = this.browsers?.get(receiver)
+    if (!browser && !this.consumers.isActive(receiver)) return true
+    return this.cursors.every((cursor) => (browser?.headOf(cursor) ?? this.#headOf(cursor, receiver)) >= end)
+  }
+
+  /** Whether a message can be read that no consumer has looked at. */
+  #hasFresh(): boolean {
+    for (const cursor of this.cursors)
+      if (cursor.nextFrom(cursor.position) < this.#parts.journal.readableEnd) return true
+    return false
+  }
+
+  #headOf(cursor: QueueCursor, consumer: Receiver | undefined): number {
+    return this.#selection && consumer ? this.#selection.headOf(cursor, consumer) : cursor.head
+  }
+
+  #nextCursor({ overtakesMax }: QueueRules, consumer: Receiver | undefined): QueueCursor | undefined {
     let highest: QueueCursor | undefined
     for (const cursor of this.cursors) {
-      if (cursor.head >= this.#parts.journal.readableEnd) continue
+      if (this.#headOf(cursor, consumer) >= this.#parts.journal.readableEnd) continue
       if (highest) return this.#overtakes < overtakesMax ? highest : cursor
       highest = cursor
     }
@@ -141,32 +217,47 @@ export class Dispatcher {
 
   /** @param consumer undefined for the first taker */
   #offer(cursor: QueueCursor, consumer: Receiver | undefined, nowMs: number): boolean {
-    const { edits, totals } = this.#parts
-    const { queue } = this
-    const { head, list } = cursor
-    if (head >= cursor.storedMark) return this.#awaitMark(cursor)
-    const message = this.#readHead(cursor, consumer?.credit ?? 1)
-    if (typeof message === 'boolean') return message
-    if (cursor.isMarkDue) edits.touch(queue, list, true)
-    const lease = new Lease(this, cursor, message.bodyBytes)
-    if (this.#expiryOf(message, lease.isRedelivered) <= nowMs && (lease.isRedelivered || !this.#isFlowing)) {
-      this.#removals.kill(lease, 'expired', message)
+    const { edits, rulesOf } = this.#parts
+    const id = this.#headOf(cursor, consumer)
+    if (this.#selection && consumer && !cursor.isReady(id)) {
+      this.#selection.pass(cursor, consumer, id)
       return true
     }
-    this.#deliveredCount++
-    this.#overtakes = cursor === this.cursors[0] ? this.#overtakes + 1 : 0
-    queue.delivered++
-    totals.delivered++
-    if (lease.isRedelivered) totals.redelivered++
-    if (consumer) this.consumers.rotate()
-    const reader = consumer ?? this.takers.shift()
-    reader?.deliver(message, lease)
+    if (id >= cursor.storedMark) return this.#awaitMark(cursor, id)
+    const message = this.#read(cursor, id, this.#selection?.wantedAt(id) ?? consumer?.credit ?? 1)
+    if (typeof message === 'boolean') return message
+    if (cursor.isMarkDue) edits.touch(this.queue, cursor.list, true)
+    if (
+      expiryOf(rulesOf(this.queue), cursor, message) <= nowMs &&
+      (id < cursor.deliveredEnd || !this.#isFlowing)
+    )
+      this.#removals.kill(new Lease(this, cursor, id, message.bodyBytes), 'expired', message)
+    else if (!consumer || this.#admits(cursor, consumer, message)) this.#deliver(cursor, consumer, message)
     return true
   }
 
-  #awaitMark(cursor: QueueCursor): false {
+  #admits(cursor: QueueCursor, consumer: Receiver, message: QueueMessage): boolean {
+    const group = this.consumers.grouper?.groupOf?.(message) ?? 0
+    if (group !== 0 || consumer.accepts) this.#selection ??= new Selection(this.consumers)
+    return this.#selection?.admits(cursor, consumer, message, group) ?? true
+  }
+
+  #deliver(cursor: QueueCursor, consumer: Receiver | undefined, message: QueueMessage): void {
+    const { totals } = this.#parts
+    const lease = new Lease(this, cursor, message.id, message.bodyBytes)
+    this.#deliveredCount++
+    this.#overtakes = cursor === this.cursors[0] ? this.#overtakes + 1 : 0
+    this.queue.delivered++
+    totals.delivered++
+    if (lease.isRedelivered) totals.redelivered++
+    if (consumer) this.consumers.rotate(consumer)
+    const reader = consumer ?? this.takers.shift()
+    reader?.deliver(message, lease)
+  }
+
+  #awaitMark(cursor: QueueCursor, id: number): false {
     if (this.consumers.count > 0) cursor.widenLead()
-    if (cursor.head >= cursor.list.mark) this.#parts.edits.touch(this.queue, cursor.list, true)
+    if (id >= cursor.list.mark) this.#parts.edits.touch(this.queue, cursor.list, true)
     return false
   }
 
@@ -180,41 +271,27 @@ export class Dispatcher {
 
   /** For `expired`, the head must be due. */
   #killHead(cursor: QueueCursor, reason: DeathReason, nowMs: number): boolean {
-    const message = this.#readHead(cursor, 1)
+    const message = this.#read(cursor, cursor.head, 1)
     if (typeof message === 'boolean') return message
-    const leftMs = this.#expiryOf(message, cursor.head < cursor.deliveredEnd) - nowMs
+    const leftMs = expiryOf(this.#parts.rulesOf(this.queue), cursor, message) - nowMs
     if (leftMs > 0 && reason === 'expired') {
       this.#parts.agenda.wakeWithin(this.queue, leftMs)
       return false
     }
-    this.#removals.kill(new Lease(this, cursor, message.bodyBytes), leftMs > 0 ? reason : 'expired', message)
+    this.#removals.kill(
+      new Lease(this, cursor, message.id, message.bodyBytes),
+      leftMs > 0 ? reason : 'expired',
+      message,
+    )
     return true
   }
 
   /** @returns the result of the step if there is no message */
-  #readHead(cursor: QueueCursor, wanted: number): QueueMessage | boolean {
-    const message = this.#parts.source.read(this.queue, cursor.head, cursor, wanted)
+  #read(cursor: QueueCursor, id: number, wanted: number): QueueMessage | boolean {
+    const message = this.#parts.source.read(this.queue, id, cursor, wanted)
     if (message === 'later') return false
     if (message !== 'lost') return message
-    this.#removals.lose(new Lease(this, cursor, Math.floor(cursor.readyBytes / cursor.readyCount)))
+    this.#removals.lose(new Lease(this, cursor, id, Math.floor(cursor.readyBytes / cursor.readyCount)))
     return true
   }
-
-  #expiryOf(message: QueueMessage, wasDelivered: boolean): number {
-    const { storedMs, ttlMs } = message
-    const { expires, keepsDelivered, ttlMs: queueMs } = this.#parts.rulesOf(this.queue)
-    if (expires === false || (wasDelivered && keepsDelivered?.(message))) return Number.POSITIVE_INFINITY
-    return storedMs + (ttlMs < 0 ? queueMs : Math.min(ttlMs, queueMs))
-  }
-}
-
-/** Whether messages can leave a list without a consumer. */
-export function mayDie(rules: QueueRules, list: MessageList): boolean {
-  const isLimited =
-    rules.overflow === 'dropOldest' && Number.isFinite(Math.min(rules.countMax, rules.bytesMax))
-  return list.count > 0 && (isLimited || mayExpire(rules, list))
-}
-
-function mayExpire({ expires, ttlMs }: QueueRules, list: MessageList): boolean {
-  return expires !== false && (list.mayExpire || Number.isFinite(ttlMs))
 }

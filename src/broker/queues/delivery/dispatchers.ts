@@ -3,8 +3,10 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { Queue } from '../model/queue.ts'
 import type { Receiver, Subscription, Taker } from '../model/receiver.ts'
 import { Agenda } from './agenda.ts'
+import { Browser } from './browser.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
-import { Dispatcher, mayDie } from './dispatcher.ts'
+import { Dispatcher } from './dispatcher.ts'
+import { mayDie } from './expiry.ts'
 import { MessageSource } from './message-source.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
@@ -44,7 +46,7 @@ export class Dispatchers {
     const { agenda, scope } = this.#parts
     const dispatcher = this.#open(queue)
     const { consumers } = dispatcher
-    consumers.add(receiver)
+    dispatcher.add(receiver)
     agenda.wake(queue)
     return {
       get isActive() {
@@ -54,10 +56,28 @@ export class Dispatchers {
         consumers.resume(receiver)
         agenda.wake(queue)
       },
+      whenDry: (callback) => dispatcher.whenDry(receiver, callback),
       cancel: () => {
-        if (queue.isDeleted || scope.isClosed || !consumers.remove(receiver)) return
+        if (queue.isDeleted || scope.isClosed || !dispatcher.remove(receiver)) return
         this.#used(dispatcher)
         if (consumers.count === 0 && queue.shape.isAutoDelete) this.#parts.delete(queue)
+      },
+    }
+  }
+
+  watch(queue: Queue, receiver: Receiver): Subscription {
+    const { agenda, scope } = this.#parts
+    const dispatcher = this.#used(this.#open(queue))
+    const browser = new Browser(this.#parts, queue, dispatcher.cursors, receiver)
+    dispatcher.browsers ??= new Map()
+    dispatcher.browsers.set(receiver, browser)
+    return {
+      isActive: true,
+      resume: () => agenda.wake(queue),
+      whenDry: (callback) => dispatcher.whenDry(receiver, callback),
+      cancel: () => {
+        browser.isCancelled = true
+        if (!queue.isDeleted && !scope.isClosed && dispatcher.remove(receiver)) this.#used(dispatcher)
       },
     }
   }
@@ -97,6 +117,7 @@ export class Dispatchers {
     this.#usedMs.delete(queue)
     this.#parts.agenda.forget(queue)
     for (const receiver of dispatcher?.consumers.all ?? []) receiver.cancelled()
+    for (const receiver of dispatcher?.browsers?.keys() ?? []) receiver.cancelled()
     for (const taker of dispatcher?.takers.splice(0) ?? []) taker.empty()
   }
 
@@ -156,17 +177,36 @@ export class Dispatchers {
   }
 
   #run(dispatcher: Dispatcher, stepsMax: number): number {
-    const { source } = this.#parts
-    const { queue } = dispatcher
+    const { browsers, queue } = dispatcher
     const nowMs = this.#parts.nowMs()
-    let steps = 0
-    source.forget()
-    while (steps < stepsMax && !queue.isDeleted && dispatcher.step(nowMs))
-      steps += 1 + source.lastBytes / BYTES_PER_STEP
-    if (steps < stepsMax && !queue.isDeleted && !dispatcher.hasReaders) {
+    let steps = this.#repeat(queue, dispatcher, nowMs, stepsMax)
+    if (browsers) steps += this.#browse(queue, browsers, nowMs, stepsMax)
+    dispatcher.reportDry()
+    if (steps < stepsMax && !queue.isDeleted && !dispatcher.hasReaders && !dispatcher.browsers?.size) {
       this.#closeIfIdle(dispatcher, nowMs)
       this.#deleteIfUnused(queue, nowMs)
     }
+    return steps
+  }
+
+  #browse(queue: Queue, browsers: Map<Receiver, Browser>, nowMs: number, stepsMax: number): number {
+    let steps = 0
+    for (const [receiver, browser] of browsers) {
+      steps += this.#repeat(queue, browser, nowMs, stepsMax - steps)
+      if (steps < stepsMax) continue
+      // the others come first in the next visit
+      if (browsers.delete(receiver)) browsers.set(receiver, browser)
+      break
+    }
+    return steps
+  }
+
+  #repeat(queue: Queue, worker: Dispatcher | Browser, nowMs: number, stepsMax: number): number {
+    const { source } = this.#parts
+    let steps = 0
+    source.forget()
+    while (steps < stepsMax && !queue.isDeleted && worker.step(nowMs))
+      steps += 1 + source.lastBytes / BYTES_PER_STEP
     return steps
   }
 

@@ -17,15 +17,15 @@ export class Lease implements Delivery {
   readonly returnCount: number
   #lender: Lender | undefined
 
-  /** Acquires the head of the cursor. */
-  constructor(lender: Lender, cursor: QueueCursor, bytes: number) {
-    const { deliveredEnd } = cursor
+  /** Acquires the message. */
+  constructor(lender: Lender, cursor: QueueCursor, id: number, bytes: number) {
     this.#lender = lender
     this.cursor = cursor
     this.bytes = bytes
-    this.id = cursor.acquire(bytes)
-    this.isRedelivered = this.id < deliveredEnd
-    this.returnCount = cursor.list.returns?.get(this.id) ?? 0
+    this.id = id
+    this.isRedelivered = cursor.isRedelivered(id)
+    this.returnCount = cursor.list.returns?.get(id) ?? 0
+    cursor.acquire(id, bytes)
   }
 
   ack(): void {

@@ -7,7 +7,7 @@ import { MessageLookup } from '../journal/message-lookup.ts'
 import type { Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import type { Agenda } from './agenda.ts'
-import type { Cursor } from './cursor.ts'
+import type { QueueCursor } from './queue-cursor.ts'
 
 /** More loads at a time would displace each other from the caches. */
 const LOADS_MAX = 8
@@ -64,12 +64,12 @@ export class MessageSource {
 
   /**
    * The message is valid until the next call.
-   * @param cursor has the message as its head, if `wanted` messages are likely to be read from there
+   * @param cursor has the message ready, if `wanted` messages are likely to be read from there
    */
-  read(queue: Queue, id: number, cursor?: Cursor, wanted = 1): QueueMessage | 'lost' | 'later' {
+  read(queue: Queue, id: number, cursor?: QueueCursor, wanted = 1): QueueMessage | 'lost' | 'later' {
     const window = this.#window
     try {
-      const result = window.read(id, cursor && !window.covers(id) ? cursor.spanOf(wanted) : 1, queue.id)
+      const result = window.read(id, cursor && !window.covers(id) ? cursor.spanOf(id, wanted) : 1, queue.id)
       if (result !== 'cold') return result === 'lost' ? result : this.#inTime(result)
       const lane = this.#parts.store.sealed.remoteRun(this.#messages, id) ? this.#remote : this.#local
       if (lane.loading.size === LOADS_MAX) lane.parked.add(queue)

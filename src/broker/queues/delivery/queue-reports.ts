@@ -1,13 +1,11 @@
 import type { WorkSlices } from '../../../base/work-slices.ts'
 import { STEPS_PER_READING } from '../../../base/work-slices.ts'
-import type { MessageList, Queue } from '../model/queue.ts'
+import type { Queue } from '../model/queue.ts'
 import type { QueueStatus } from '../model/queue-counts.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
-import { idsOf } from '../model/runs.ts'
+import { NO_ID } from '../model/runs.ts'
 import type { Dispatcher } from './dispatcher.ts'
 import type { QueueCursor } from './queue-cursor.ts'
-
-const RUNS_PER_READ = 1024
 
 export interface BrowseRequest {
   readonly skip: number
@@ -64,16 +62,7 @@ export async function browse(
 }
 
 function* readyOf(cursors: readonly QueueCursor[]): Generator<Omit<BrowsedMessage, 'message'>> {
-  for (const { deliveredEnd, list, position, released } of cursors) {
-    for (const id of released.toReversed()) yield { id, isRedelivered: true }
-    for (const id of idsFrom(list, position)) yield { id, isRedelivered: id < deliveredEnd }
-  }
-}
-
-function* idsFrom(list: MessageList, id: number): Generator<number> {
-  for (let from: number | undefined = id; from !== undefined; ) {
-    const runs = list.runsFrom(from, RUNS_PER_READ)
-    yield* idsOf(runs)
-    from = runs.at(-1)
-  }
+  for (const cursor of cursors)
+    for (let id = cursor.nextFrom(0); id !== NO_ID; id = cursor.nextFrom(id + 1))
+      yield { id, isRedelivered: cursor.isRedelivered(id) }
 }

@@ -37,6 +37,14 @@ export class ListEdits {
     this.touch(queue, list, ++this.#removedCount > LAZY_COUNT_MAX).removed.push(id)
   }
 
+  /** Leaves the size of the list to the caller. */
+  removeRuns(queue: Queue, list: MessageList, runs: Runs): void {
+    if (runs.length === 0) return
+    this.write(list)
+    list.remove(runs)
+    this.#journal.open().list(queue, list, [], runs)
+  }
+
   /** Removes an id and all higher ones. */
   cut(queue: Queue, list: MessageList, id: number, bytes: number): void {
     this.write(list)

@@ -5,7 +5,7 @@ import type { MessageReader } from '../../../store/read/message-reader.ts'
 import { shuttingDown } from '../../shutting-down.ts'
 import { RecordCursor } from '../../view/record-cursor.ts'
 
-const COUNT_MAX = 256
+export const COUNT_MAX = 256
 const BYTES_MAX = 256 * 1024
 
 /** Finds records by their offsets. One read of the store serves several ascending ones. */

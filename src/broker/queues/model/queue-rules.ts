@@ -23,6 +23,8 @@ export interface QueueRules {
   readonly singleConsumer: 'oldest' | 'highest' | undefined
   /** Whether `Delivery.returnCount` is kept. */
   readonly countsReturns: boolean
+  /** Whether a release that is not counted leaves `isRedelivered` as it is. Requires `countsReturns`, and never changes. */
+  readonly flagsOnlyReturns?: boolean
   /** A message dies when it returns more often. Requires `countsReturns`. */
   readonly returnsMax: number
   /** Whether messages that die are passed to `QueueOwner.deadLetter`. */

@@ -22,11 +22,11 @@ export class MessageList extends IdSet {
   readonly level: number
   /** Size of their bodies. */
   bytes = 0
-  /** No id from this one on has been delivered. */
+  /** No id from this one on has been delivered, except as `QueueRules.flagsOnlyReturns` allows. */
   mark = 0
   /** Whether one of them may have its own time to live. */
   mayExpire = false
-  /** By id. See `QueueRules.countsReturns`. */
+  /** By id. See `QueueRules.countsReturns`. 0: a consumer held it at a stop. */
   returns: Map<number, number> | undefined
 
   constructor(level: number) {

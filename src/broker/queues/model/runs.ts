@@ -1,6 +1,9 @@
 /** Ascending ranges of ids that do not touch: `from, end, from, end, ...`. */
 export type Runs = number[]
 
+/** Higher than all ids. */
+export const NO_ID = Number.MAX_SAFE_INTEGER
+
 /** Adds a range that does not begin before the last one. */
 export function pushRun(runs: Runs, from: number, end: number): void {
   const last = runs.length - 1

@@ -1,0 +1,23 @@
+import type { MessageList } from '../model/queue.ts'
+import type { QueueMessage } from '../model/queue-message.ts'
+import type { QueueRules } from '../model/queue-rules.ts'
+import type { QueueCursor } from './queue-cursor.ts'
+
+/** The engine time at which a ready message expires. */
+export function expiryOf(rules: QueueRules, cursor: QueueCursor, message: QueueMessage): number {
+  const { id, storedMs, ttlMs } = message
+  if (rules.expires === false || (id < cursor.deliveredEnd && rules.keepsDelivered?.(message)))
+    return Number.POSITIVE_INFINITY
+  return storedMs + (ttlMs < 0 ? rules.ttlMs : Math.min(ttlMs, rules.ttlMs))
+}
+
+/** Whether messages can leave a list without a consumer. */
+export function mayDie(rules: QueueRules, list: MessageList): boolean {
+  const isLimited =
+    rules.overflow === 'dropOldest' && Number.isFinite(Math.min(rules.countMax, rules.bytesMax))
+  return list.count > 0 && (isLimited || mayExpire(rules, list))
+}
+
+export function mayExpire({ expires, ttlMs }: QueueRules, list: MessageList): boolean {
+  return expires !== false && (list.mayExpire || Number.isFinite(ttlMs))
+}

@@ -1,0 +1,38 @@
+import { IdBits } from '../model/id-bits.ts'
+import type { QueueCursor } from './queue-cursor.ts'
+
+/** The messages of one list that one consumer has not looked at. */
+export class Scan {
+  readonly #cursor: QueueCursor
+  #position = 0
+  /** Ids below the position that need another look. Others may have taken them since. */
+  readonly #again = new IdBits()
+  /** The buckets of those that `repeat` got with one. */
+  readonly #buckets = new Map<number, number>()
+
+  constructor(cursor: QueueCursor) {
+    this.#cursor = cursor
+  }
+
+  /** The next id, which may no longer be ready; or `NO_ID`. */
+  get head(): number {
+    return this.#again.count > 0 ? this.#again.nextFrom(0) : this.#cursor.nextFrom(this.#position)
+  }
+
+  repeat(id: number, bucket = 0): void {
+    if (id >= this.#position) return
+    this.#again.add(id)
+    if (bucket > 0) this.#buckets.set(id, bucket)
+  }
+
+  /** Moves past the head. @returns the bucket that `repeat` got with it, or 0 */
+  pass(id: number): number {
+    if (!this.#again.delete(id)) {
+      this.#position = id + 1
+      return 0
+    }
+    const bucket = this.#buckets.get(id) ?? 0
+    this.#buckets.delete(id)
+    return bucket
+  }
+}

@@ -1,0 +1,127 @@
+import { IdBits } from '../model/id-bits.ts'
+import type { QueueMessage } from '../model/queue-message.ts'
+import type { Receiver } from '../model/receiver.ts'
+import { NO_ID } from '../model/runs.ts'
+import type { Consumers } from './consumers.ts'
+import type { QueueCursor } from './queue-cursor.ts'
+import { Scan } from './scan.ts'
+
+/** A consumer skips so many messages before the next one has its turn. */
+const SKIPS_PER_TURN = 256
+
+/** An id further ahead begins another series of reads. */
+const NEAR_IDS = 64
+
+interface ListState {
+  /** Only of consumers that have skipped a message. The others read the head of the list. */
+  readonly scans: Map<Receiver, Scan>
+  /** By bucket: ids that were skipped because of its owner. Some may no longer be ready. */
+  readonly parked: Map<number, IdBits>
+}
+
+/** Applies selectors and message groups. A dispatcher has none until a message meets one of these. */
+export class Selection {
+  readonly #consumers: Consumers
+  readonly #lists = new Map<QueueCursor, ListState>()
+  /** By bucket. */
+  readonly #owners = new Map<number, Receiver>()
+  #skips = 0
+  #lastId = 0
+  #streak = 0
+
+  constructor(consumers: Consumers) {
+    this.#consumers = consumers
+  }
+
+  /** See `Scan.head`. */
+  headOf(cursor: QueueCursor, consumer: Receiver): number {
+    return (this.#lists.get(cursor)?.scans.get(consumer) ?? cursor).head
+  }
+
+  /** How many messages to read ahead. Consumers at different depths would discard each other's long reads. */
+  wantedAt(id: number): number {
+    this.#streak = id >= this.#lastId && id < this.#lastId + NEAR_IDS ? this.#streak + 1 : 1
+    this.#lastId = id
+    return this.#streak
+  }
+
+  /** Decides on the consumer's head, and moves past it. @returns whether the consumer gets it */
+  admits(cursor: QueueCursor, consumer: Receiver, message: QueueMessage, group: number): boolean {
+    const { id } = message
+    const bucket = Math.abs(group)
+    const isOpen = this.#isOpen(bucket, consumer)
+    const isAdmitted = isOpen && (consumer.accepts?.(message) ?? true)
+    if (!isOpen) this.#park(cursor, bucket, id)
+    if (!isAdmitted) this.#skip(cursor, consumer, id)
+    else if (group !== 0) {
+      this.#lists.get(cursor)?.parked.get(bucket)?.delete(id)
+      if (group > 0) this.#owners.set(bucket, consumer)
+      else this.#free(bucket)
+    }
+    this.pass(cursor, consumer, id)
+    return isAdmitted
+  }
+
+  /** Moves past the consumer's head. A parked id leads to the next one, until another consumer owns the bucket. */
+  pass(cursor: QueueCursor, consumer: Receiver, id: number): void {
+    const list = this.#lists.get(cursor)
+    const scan = list?.scans.get(consumer)
+    const bucket = scan?.pass(id) ?? 0
+    if (bucket === 0) return
+    const parked = list?.parked.get(bucket)
+    if (!cursor.isReady(id)) parked?.delete(id)
+    if (this.#isOpen(bucket, consumer)) scan?.repeat(parked?.nextFrom(id + 1) ?? NO_ID, bucket)
+  }
+
+  released(cursor: QueueCursor, id: number): void {
+    for (const scan of this.#lists.get(cursor)?.scans.values() ?? []) scan.repeat(id)
+    this.#consumers.wake()
+  }
+
+  purged(): void {
+    this.#lists.clear()
+  }
+
+  /** Called when a consumer has come or left. */
+  changed(consumer: Receiver): void {
+    for (const { scans } of this.#lists.values()) scans.delete(consumer)
+    for (const [bucket, owner] of this.#owners)
+      if (owner === consumer || !this.#consumers.grouper) this.#free(bucket)
+  }
+
+  #isOpen(bucket: number, consumer: Receiver): boolean {
+    return bucket === 0 || (this.#owners.get(bucket) ?? consumer) === consumer
+  }
+
+  #skip(cursor: QueueCursor, consumer: Receiver, id: number): void {
+    const { scans } = this.#stateOf(cursor)
+    if (!scans.has(consumer)) scans.set(consumer, new Scan(cursor))
+    cursor.skip(id)
+    if (++this.#skips % SKIPS_PER_TURN === 0) this.#consumers.rotate(consumer)
+  }
+
+  #park(cursor: QueueCursor, bucket: number, id: number): void {
+    const { parked } = this.#stateOf(cursor)
+    const ids = parked.get(bucket) ?? new IdBits()
+    parked.set(bucket, ids)
+    ids.add(id)
+    // expiry and takers do not know the bucket of what they remove
+    for (let left = 2; left > 0 && !cursor.isReady(ids.nextFrom(0)); left--) ids.delete(ids.nextFrom(0))
+  }
+
+  #free(bucket: number): void {
+    if (!this.#owners.delete(bucket)) return
+    for (const { parked, scans } of this.#lists.values()) {
+      const id = parked.get(bucket)?.nextFrom(0) ?? NO_ID
+      if (id === NO_ID) continue
+      for (const scan of scans.values()) scan.repeat(id, bucket)
+      this.#consumers.wake()
+    }
+  }
+
+  #stateOf(cursor: QueueCursor): ListState {
+    const state = this.#lists.get(cursor) ?? { scans: new Map(), parked: new Map() }
+    this.#lists.set(cursor, state)
+    return state
+  }
+}
