@@ -3,6 +3,7 @@ import { HOST_ACTIONS, type HostAction } from '../auth/host-grants.ts'
 import type { Binding, DestinationKind } from '../broker/exchanges/model/definitions.ts'
 import { HostError, titleOf, unmet } from '../broker/exchanges/model/host-error.ts'
 import type { Table } from '../broker/exchanges/model/table.ts'
+import { DEAD_LETTER_QUEUE_ARGUMENT } from '../broker/exchanges/rules/jms-rules.ts'
 import type { VirtualHost } from '../broker/exchanges/virtual-host.ts'
 import { DEFAULT_EXCHANGE } from '../protocol/body/host-reports.ts'
 import type { HostLogin } from './host-login.ts'
@@ -52,6 +53,7 @@ export class HostPermit {
 
   toDeclare(kind: DestinationKind, name: string, declared: Table): void {
     this.require('configure', kind, name)
+    if (kind === 'queue') this.#toNameDeadLetterQueue(name, declared)
     const target = declared[FORWARDS[kind]]
     if (typeof target !== 'string' || this.host[`${kind}s`].find(name)) return
     this.require('read', kind, name)
@@ -96,6 +98,14 @@ export class HostPermit {
       { request, subject: `Vhost:${this.host.name} ${subject}`, details, outcome },
       'changes',
     )
+  }
+
+  /** The broker creates that queue, and sends to it, for this user. */
+  #toNameDeadLetterQueue(name: string, { [DEAD_LETTER_QUEUE_ARGUMENT]: target }: Table): void {
+    if (typeof target !== 'string' || target === '' || this.host.queues.find(name)) return
+    this.require('read', 'queue', name)
+    this.require('configure', 'queue', target)
+    this.require('write', 'queue', target)
   }
 
   #requireKey(action: 'write' | 'read', exchange: string, key: string): void {

@@ -30,7 +30,7 @@ import { FilterSelection } from './filter/filter-selection.ts'
 import { ClientUpkeep } from './groups/client-upkeep.ts'
 import { GroupMembers } from './groups/group-members.ts'
 import { HostDirectory } from './host-directory/host-directory.ts'
-import { JmsState } from './jms/jms-state.ts'
+import { JMS, JmsState } from './jms/jms-state.ts'
 import { Leftovers } from './leftovers/leftovers.ts'
 import type { BrokerFeature } from './lifecycle/broker-feature.ts'
 import { Lifecycle, type LifecycleParts } from './lifecycle/lifecycle.ts'
@@ -270,7 +270,14 @@ export class Broker extends Lifecycle {
     const isMasterUp = (): boolean => this.replication?.isMasterUp ?? false
     const requests = { ...reading, isMasterUp, lateReaders: this.lateReaders, log: new SparseLog(log, clock) }
     this.queues = new QueueEngine({ ...requests, host: this.host, confirmations: this.confirmations })
-    this.hosts = new VirtualHosts({ clock, log, scope, engine: this.queues, random: random.fork('hosts') })
+    this.hosts = new VirtualHosts({
+      clock,
+      log,
+      scope,
+      engine: this.queues,
+      random: random.fork('hosts'),
+      useJms: () => store.features.use(JMS),
+    })
     const { confirmations, deletions, hosts, queues: engine, quotas } = this
     const { starts } = retained
     this.sessions = new Sessions({ ...requests, engine })

@@ -1,6 +1,7 @@
 import type { Queue } from '../queues/model/queue.ts'
 import { NO_KEYS, QueueMessage } from '../queues/model/queue-message.ts'
 import type { DeathReason } from '../queues/model/queue-rules.ts'
+import { deadLetterQueueFor, originOf } from './jms-dead-letters.ts'
 import { OPERATOR } from './model/clients.ts'
 import type { Death } from './model/message-format.ts'
 import { isList, isTable, type Table, type Value } from './model/table.ts'
@@ -15,7 +16,7 @@ const REASONS: Readonly<Record<DeathReason, Death['reason']>> = {
 }
 
 /**
- * Publishes a message that has died in a queue to its dead-letter exchange.
+ * Publishes a message that has died in a queue to its dead-letter exchange, or else to its dead-letter queue.
  * @returns false if the queue must hold it, and try again later
  */
 export function routeDeadLetter(
@@ -24,10 +25,34 @@ export function routeDeadLetter(
   message: QueueMessage,
   reason: DeathReason,
 ): boolean {
-  const { clock, engine, formats, log } = host.state.parts
-  const { holdsDeadLetters, settings } = host.queues.rulesOf(queue)
-  const { 'dead-letter-exchange': name, 'dead-letter-routing-key': key } = settings
-  if (typeof name !== 'string') return true
+  const format = host.state.parts.formats.of(message.format)
+  const { settings } = host.queues.rulesOf(queue)
+  const { 'dead-letter-exchange': exchange, 'dead-letter-routing-key': key } = settings
+  const death = {
+    queue: queue.name,
+    reason: REASONS[reason],
+    timeMs: Math.floor(host.state.parts.clock.nowMs()),
+  }
+  const letter = Object.assign(new QueueMessage(), message, { ttlMs: -1 })
+  if (typeof exchange === 'string') {
+    letter.exchange = exchange
+    letter.setHead(format.headAfter(death, message))
+    if (typeof key === 'string') Object.assign(letter, { key, moreKeys: NO_KEYS })
+    return publish(host, queue, letter, reason)
+  }
+  const target = deadLetterQueueFor(host, queue, message, reason)
+  if (!target) return true
+  if (host.state.parts.engine.refuses(target, letter)) return false
+  letter.setHead(format.headAfter(death, message))
+  format.putHeaders(letter, originOf(queue, message, reason))
+  Object.assign(letter, { exchange: '', key: target.name, moreKeys: NO_KEYS })
+  return publish(host, queue, letter, reason)
+}
+
+function publish(host: VirtualHost, queue: Queue, letter: QueueMessage, reason: DeathReason): boolean {
+  const { engine, log } = host.state.parts
+  const { holdsDeadLetters } = host.queues.rulesOf(queue)
+  const name = letter.exchange
   const giveUp = (cause: string): boolean => {
     log.warn(
       { vhost: host.name, queue: queue.name, exchange: name, cause },
@@ -39,18 +64,9 @@ export function routeDeadLetter(
   const exchange = host.exchanges.find(name)
   if (!exchange) return giveUp('the exchange does not exist')
 
-  const death = {
-    queue: queue.name,
-    reason: REASONS[reason],
-    timeMs: Math.floor(clock.nowMs()),
-  }
-  const letter = Object.assign(new QueueMessage(), message, { exchange: name, ttlMs: -1 })
-  letter.setHead(formats.of(message.format).headAfter(death, message))
-  if (typeof key === 'string') Object.assign(letter, { key, moreKeys: NO_KEYS })
-
   const route = new RouteFinder(host.state).find(exchange, letter, 'queue')
   const passed = reason === 'rejected' ? undefined : queuesSinceRejection(route.headers)
-  const queues = route.queues.filter((each) => !passed?.has(each.name))
+  const queues = route.queues.filter((each) => !passed?.has(each.name) && !isEcho(host, queue, each, route))
   if (queues.length === 0 && !route.needsExtension)
     return giveUp(route.queues.length > 0 ? 'it is in a cycle without a rejection' : 'it has no route')
   // asking first prevents that each attempt adds a copy to the other queues
@@ -60,10 +76,21 @@ export function routeDeadLetter(
   return true
 }
 
+/** Wildcards easily match dead letters too, and a subscriber would reject those without end. */
+function isEcho(host: VirtualHost, from: Queue, to: Queue, route: RouteFinder): boolean {
+  if (!host.queues.rulesOf(from).jms?.isSubscription || !host.queues.rulesOf(to).jms?.isSubscription)
+    return false
+  return deathsOf(route.headers).some(({ queue }) => queue === to.name)
+}
+
+function deathsOf({ 'x-death': deaths }: Table): Table[] {
+  return isList(deaths) ? deaths.filter(isTable) : []
+}
+
 /** A message that returned to one of these queues would circle without any consumer. */
-function queuesSinceRejection({ 'x-death': deaths }: Table): Set<Value | undefined> {
+function queuesSinceRejection(headers: Table): Set<Value | undefined> {
   const queues = new Set<Value | undefined>()
-  for (const death of isList(deaths) ? deaths.filter(isTable) : []) {
+  for (const death of deathsOf(headers)) {
     if (death.reason === 'rejected') break
     queues.add(death.queue)
   }

@@ -2,6 +2,7 @@ import type { HostState } from './host-state.ts'
 import type { PolicyKind } from './model/change.ts'
 import type { Policy } from './model/definitions.ts'
 import { inertSettings } from './rules/inert-settings.ts'
+import { hasJmsSetting } from './rules/jms-rules.ts'
 import { checkPolicy } from './rules/policy-list.ts'
 
 /** Changes the policies or the operator policies of a virtual host. They apply to existing queues at once. */
@@ -28,6 +29,7 @@ export class HostPolicies {
   put({ name, pattern, applyTo, priority, definition }: Policy): boolean {
     const policy = { name, pattern, applyTo, priority, definition }
     checkPolicy(this.#kind, policy)
+    if (hasJmsSetting(definition)) this.#state.parts.useJms()
     const isNew = !this.find(name)
     this.#state.record(['+policy', this.#kind, policy])
     this.#changed()

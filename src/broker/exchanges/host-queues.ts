@@ -10,6 +10,7 @@ import type { Streams } from './model/host-extension.ts'
 import type { Table } from './model/table.ts'
 import { QueueOwners } from './queue-owners.ts'
 import { EffectiveRules } from './rules/effective-rules.ts'
+import { hasJmsSetting } from './rules/jms-rules.ts'
 import {
   checkConsumer,
   checkNewQueue,
@@ -189,6 +190,7 @@ export class HostQueues {
     checkNewQueue(this.#titleOf(name), declaration)
     if (this.count >= limit)
       throw unmet(`cannot declare queue '${name}': queue limit in vhost '${space}' (${limit}) is reached`)
+    if (hasJmsSetting(declaration.arguments, 'x-')) this.#state.parts.useJms()
     let lifetime: QueueShape['lifetime'] = isDurable ? 'durable' : 'transient'
     if (isExclusive) lifetime = 'connection'
     const queue = this.#engine.create(name, {

@@ -43,6 +43,8 @@ export interface HostParts {
   readonly clock: Clock
   readonly log: Logger
   readonly random: Random
+  /** Called before a setting of JMS is stored. @throws MqError below its feature level */
+  useJms(): void
   extension(): HostExtension | undefined
   /** Adds a change to the journal, and applies it. */
   record(host: string, change: Change): void

@@ -22,7 +22,7 @@ import { VirtualHost } from './virtual-host.ts'
 /** Marks the changes of virtual hosts in the engine's journal. */
 const DEFINITION_KIND = 1
 
-interface HostsParts {
+interface HostsParts extends Pick<HostParts, 'useJms'> {
   readonly engine: QueueEngine
   readonly clock: Clock
   readonly log: Logger

@@ -5,6 +5,9 @@ import type { QueueMessage } from '../../queues/model/queue-message.ts'
 /** The argument of a queue with the rules of JMS: `queue`, `temporary`, `subscription` or `shared`. */
 export const JMS_ARGUMENT = 'x-jms'
 
+/** The broker names these queues. */
+export const OWN_QUEUE = /^jms\.(temp-queue|temp-topic|durable|shared|subscriber)\./
+
 /** Arguments of a binding. It skips messages that fail the selector, and those with this `QueueMessage.origin`. */
 export const SELECTOR_ARGUMENT = 'x-jms-selector'
 export const NO_LOCAL_ARGUMENT = 'x-jms-no-local'

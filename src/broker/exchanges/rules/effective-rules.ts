@@ -1,6 +1,7 @@
 import type { QueueRules } from '../../queues/model/queue-rules.ts'
 import type { AppliedPolicies } from '../model/definitions.ts'
 import type { Table, Value } from '../model/table.ts'
+import { type JmsRules, jmsRulesOf } from './jms-rules.ts'
 import type { Declaration } from './queue-arguments.ts'
 import { merged, settingOfArgument } from './settings.ts'
 
@@ -8,6 +9,8 @@ const NO_LIMIT = Number.POSITIVE_INFINITY
 
 /** RabbitMQ 4.2's quorum queues have two priorities, which they deliver in the ratio 2:1. */
 const QUORUM = { highFrom: 5, overtakesMax: 2, deliveryLimit: 20 } as const
+
+const JMS_PRIORITY_MAX = 9
 
 /** The rules that follow from a declaration and its policies. */
 export class EffectiveRules implements QueueRules {
@@ -20,21 +23,26 @@ export class EffectiveRules implements QueueRules {
   readonly overtakesMax: number
   readonly singleConsumer: QueueRules['singleConsumer']
   readonly countsReturns: boolean
+  readonly flagsOnlyReturns: boolean
   readonly returnsMax: number
   readonly hasDeadLetters: boolean
   /** Whether a dead letter waits until it has destinations, and all of them take it. */
   readonly holdsDeadLetters: boolean
+  readonly jms: JmsRules | undefined
   readonly policies: AppliedPolicies
   /** Arguments and policies together, by policy key. */
   readonly settings: Table
   readonly #isQuorum: boolean
   readonly #priorityMax: number
 
-  constructor(declaration: Declaration, policies: AppliedPolicies) {
+  /** @param isLast see `isLastQueue` */
+  constructor(declaration: Declaration, policies: AppliedPolicies, isLast = false) {
     const isQuorum = declaration.type === 'quorum'
     const settings = settingsOf(declaration, policies.definition)
+    const jms = jmsRulesOf(declaration, settings, isLast)
+    this.jms = jms
     this.#isQuorum = isQuorum
-    this.#priorityMax = limitOf(settings['max-priority'] ?? 0)
+    this.#priorityMax = limitOf(settings['max-priority'] ?? (jms ? JMS_PRIORITY_MAX : 0))
     this.policies = policies
     this.settings = settings
     this.ttlMs = limitOf(settings['message-ttl'])
@@ -46,9 +54,12 @@ export class EffectiveRules implements QueueRules {
     this.mayOvershoot = isQuorum
     this.overtakesMax = isQuorum ? QUORUM.overtakesMax : NO_LIMIT
     if (settings['single-active-consumer']) this.singleConsumer = isQuorum ? 'highest' : 'oldest'
-    this.countsReturns = isQuorum
-    this.returnsMax = isQuorum ? limitOf(settings['delivery-limit'] ?? QUORUM.deliveryLimit) : NO_LIMIT
-    this.hasDeadLetters = settings['dead-letter-exchange'] !== undefined
+    this.flagsOnlyReturns = jms !== undefined
+    this.countsReturns = isQuorum || this.flagsOnlyReturns
+    this.returnsMax = isQuorum
+      ? limitOf(settings['delivery-limit'] ?? QUORUM.deliveryLimit)
+      : (jms?.returnsMax ?? NO_LIMIT)
+    this.hasDeadLetters = (settings['dead-letter-exchange'] ?? jms?.deadLetterQueue) !== undefined
     this.holdsDeadLetters =
       this.hasDeadLetters &&
       settings['dead-letter-strategy'] === 'at-least-once' &&
@@ -67,7 +78,7 @@ export class EffectiveRules implements QueueRules {
       conflicts.push('reject-publish-dlx requires a classic queue')
     if (settings['dead-letter-strategy'] === 'at-least-once' && !this.holdsDeadLetters)
       conflicts.push('at-least-once requires dead-letter-exchange and the overflow reject-publish')
-    if (settings['dead-letter-routing-key'] !== undefined && !this.hasDeadLetters)
+    if (settings['dead-letter-routing-key'] !== undefined && settings['dead-letter-exchange'] === undefined)
       conflicts.push('dead-letter-routing-key requires dead-letter-exchange')
     return conflicts
   }

@@ -5,6 +5,7 @@ import type { AppliedPolicies, ExchangeDefinition } from '../model/definitions.t
 import { NO_FIELDS } from '../model/table.ts'
 import { EffectiveRules } from './effective-rules.ts'
 import { inertSettings } from './inert-settings.ts'
+import { isLastQueue } from './jms-rules.ts'
 import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
 import { merged } from './settings.ts'
@@ -44,7 +45,9 @@ export class RuleBook {
       if (settings.length > 0)
         this.#log.warn({ vhost: shape.space, queue: name, settings }, 'some queue settings have no effect')
     }
-    return rules
+    return rules.jms && isLastQueue(name, rules.jms)
+      ? new EffectiveRules(declaration, match.applied, true)
+      : rules
   }
 
   policiesOf(exchange: ExchangeDefinition): AppliedPolicies {

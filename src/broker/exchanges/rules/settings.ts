@@ -1,4 +1,5 @@
 import { QUEUE_TYPES, type QueueType } from '../model/definitions.ts'
+import { OWN_QUEUE } from '../model/jms-format.ts'
 import type { Table, Value } from '../model/table.ts'
 import { type Check, FLAG, integer, NAME, oneOf, text } from './value-checks.ts'
 
@@ -22,9 +23,10 @@ const LOCATOR = oneOf(
   ['client-local', 'balanced', 'random', 'least-leaders', 'min-masters'],
   'invalid_queue_locator_arg',
 )
+const UNRESERVED = text((name) => !/^amq\.|[\r\n]/.test(name) && !OWN_QUEUE.test(name), 'invalid_queue_name')
 const QUEUES = ['classic', 'quorum'] as const
 
-/** The settings of RabbitMQ 4.2 by their policy key. A queue argument has the prefix `x-`. */
+/** The settings of RabbitMQ 4.2, and those for JMS, by their policy key. A queue argument has the prefix `x-`. */
 export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
   Object.entries<Setting>({
     expires: { check: integer(1, TEN_YEARS_MS), types: QUEUES, policy: 'operator' },
@@ -53,6 +55,23 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
       policy: 'user',
     },
     'consumer-timeout': { check: COUNT, policy: 'user', isLoose: true },
+    jms: {
+      check: oneOf(['queue', 'temporary', 'subscription', 'shared'], 'invalid_jms_kind'),
+      types: ['classic'],
+      isLoose: true,
+    },
+    'jms-dead-letter-queue': {
+      check: (value) => NAME(value) ?? UNRESERVED(value),
+      types: ['classic'],
+      policy: 'user',
+      isLoose: true,
+    },
+    'jms-delivery-limit': {
+      check: (value) => integer(value === -1 ? -1 : 1)(value),
+      types: ['classic'],
+      policy: 'operator',
+      isLoose: true,
+    },
     'alternate-exchange': { check: NAME, policy: 'user', isPolicyOnly: true },
     'queue-mode': {
       check: oneOf(['default', 'lazy'], `"unsupported queue mode '%'"`),

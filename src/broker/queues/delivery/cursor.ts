@@ -34,10 +34,6 @@ export class Cursor<List extends IdList = IdList> {
     return this.#position
   }
 
-  get releasedCount(): number {
-    return this.#released.length
-  }
-
   /** The ready messages below the position, the highest first. */
   get released(): readonly number[] {
     if (!this.#isSorted) this.#released.sort((one, other) => other - one)

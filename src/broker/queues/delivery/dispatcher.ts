@@ -186,7 +186,9 @@ export class Dispatcher {
   #isDry(receiver: Receiver, end: number): boolean {
     const browser = this.browsers?.get(receiver)
     if (!browser && !this.consumers.isActive(receiver)) return true
-    return this.cursors.every((cursor) => (browser?.headOf(cursor) ?? this.#headOf(cursor, receiver)) >= end)
+    return this.cursors.every(
+      (cursor) => cursor.head >= end || (browser?.headOf(cursor) ?? this.#headOf(cursor, receiver)) >= end,
+    )
   }
 
   /** Whether a message can be read that no consumer has looked at. */

@@ -1,6 +1,6 @@
 import { subjectOf } from '../../../access/host-permit.ts'
 import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
-import { JMS_ARGUMENT } from '../../../broker/exchanges/model/jms-format.ts'
+import { JMS_ARGUMENT, OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
 import { NO_FIELDS, type Table } from '../../../broker/exchanges/model/table.ts'
 import { checkName } from '../../../broker/exchanges/rules/value-checks.ts'
 import type { Queue, QueueShape } from '../../../broker/queues/model/queue.ts'
@@ -16,9 +16,6 @@ import {
 } from '../../../protocol/jms/destination.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
-
-/** The broker names these queues. */
-export const OWN_QUEUE = /^jms\.(temp-queue|temp-topic|durable|shared|subscriber)\./
 
 /** A transient queue survives a leader change without its consumers. */
 const ORPHAN_MS_MAX = 60_000

@@ -1,3 +1,4 @@
+import { OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../broker/queues/model/receiver.ts'
@@ -13,7 +14,7 @@ import { compileSelector, type Selector } from '../../../protocol/sql/selector.t
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { ConsumerOrder, Dispatch, Sink } from '../model/requests.ts'
-import { bindingOf, type Destinations, OWN_QUEUE } from './destinations.ts'
+import { bindingOf, type Destinations } from './destinations.ts'
 import { HeldMessages } from './held-messages.ts'
 import { QueueReader, type ReaderOwner } from './queue-reader.ts'
 import type { Subscriptions } from './subscriptions.ts'

@@ -1,0 +1,47 @@
+import type { Queue } from '../queues/model/queue.ts'
+import type { QueueMessage } from '../queues/model/queue-message.ts'
+import type { DeathReason } from '../queues/model/queue-rules.ts'
+import { OPERATOR } from './model/clients.ts'
+import { JMS_ARGUMENT } from './model/jms-format.ts'
+import type { HeaderValue } from './model/message-format.ts'
+import { DEAD_LETTER_QUEUE_ARGUMENT } from './rules/jms-rules.ts'
+import type { VirtualHost } from './virtual-host.ts'
+
+const PERSISTENT = 2
+
+const CAUSES: Readonly<Record<DeathReason, string>> = {
+  rejected: 'a consumer has rejected the message',
+  expired: 'the message has expired',
+  overflow: 'the queue was full',
+  returned: 'the message has reached the delivery limit',
+}
+
+/** Creates it on first use. @returns undefined if the rules of JMS drop the message */
+export function deadLetterQueueFor(
+  host: VirtualHost,
+  queue: Queue,
+  message: QueueMessage,
+  reason: DeathReason,
+): Queue | undefined {
+  const { deadLetterQueue: name, dropsExpired } = host.queues.rulesOf(queue).jms ?? {}
+  if (name === undefined || reason === 'overflow') return undefined
+  const format = host.state.parts.formats.of(message.format)
+  if (reason === 'expired' && (dropsExpired || format.propertiesOf(message).deliveryMode !== PERSISTENT))
+    return undefined
+  const table = { [JMS_ARGUMENT]: 'queue', 'x-queue-type': 'classic', [DEAD_LETTER_QUEUE_ARGUMENT]: name }
+  const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
+  return host.queues.find(name) ?? host.queues.declare({ name, ...flags, arguments: table }, OPERATOR)
+}
+
+/** The first name is that of ActiveMQ Classic, and the others are those of Artemis. */
+export function originOf(
+  queue: Queue,
+  message: QueueMessage,
+  reason: DeathReason,
+): Record<string, HeaderValue> {
+  return Object.fromEntries([
+    ['dlqDeliveryFailureCause', CAUSES[reason]],
+    ['_AMQ_ORIG_ADDRESS', message.key],
+    ['_AMQ_ORIG_QUEUE', queue.name],
+  ])
+}
