@@ -64,10 +64,11 @@ export class QueueMover {
     let [left, isLate] = [count, false]
     const taken = new Promise<void>((resolve) => {
       const taker: Taker = {
-        deliver: (message, delivery) => {
+        deliver: (stored, delivery) => {
           try {
             // after a failure, the remaining requests get that same message
             if (result.error || isLate) return
+            const message = parts.hosts.formats.plain(stored)
             writer.check(topic, message)
             this.#awaitDemand(result, writer.writeByKey(topic, message))
             delivery.ack()

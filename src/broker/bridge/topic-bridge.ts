@@ -2,7 +2,7 @@ import type { Actor } from '../exchanges/model/clients.ts'
 import { type Binding, DELAYED_TYPE, type ExchangeDefinition } from '../exchanges/model/definitions.ts'
 import type { HostExtension, Route } from '../exchanges/model/host-extension.ts'
 import { DEMAND_SHIFT } from '../exchanges/model/outcome.ts'
-import { DelayedExchanges, delayMsOf } from './feeds/delayed-exchanges.ts'
+import { DelayedMessages, delayMsOf } from './feeds/delayed-messages.ts'
 import { Feeds } from './feeds/feeds.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
 import { TopicFeeds } from './feeds/topic-feeds.ts'
@@ -24,7 +24,7 @@ export class TopicBridge implements HostExtension {
   readonly exchange: TopicExchange
   readonly sessions: SessionBridge
   readonly streams: TopicStreams
-  readonly delays: DelayedExchanges
+  readonly delays: DelayedMessages
   readonly mover: QueueMover
 
   constructor(parts: BridgeParts) {
@@ -39,7 +39,7 @@ export class TopicBridge implements HostExtension {
     this.sessions = new SessionBridge(access, topicFeeds, this.exchange)
     topicFeeds.audiences.push(this.exchange, this.sessions)
     this.streams = new TopicStreams(access)
-    this.delays = new DelayedExchanges(access, feeds)
+    this.delays = new DelayedMessages(access, feeds)
     this.mover = new QueueMover(access)
     parts.hosts.extension = this
     parts.sessions.crossing = this.sessions
@@ -64,23 +64,29 @@ export class TopicBridge implements HostExtension {
   }
 
   check(route: Route, actor: Actor): void {
+    if (route.isDelayed) this.delays.checkSend(route)
     for (const exchange of route.claims) {
       if (exchange.type === DELAYED_TYPE) this.delays.check(route, exchange)
       else this.exchange.check(route, actor)
     }
-    for (const queue of route.streams) this.streams.check(queue, route.message)
+    for (const queue of route.streams) this.streams.check(queue, route.plain)
   }
 
   store(route: Route): void {
+    if (route.isDelayed) {
+      const isAtTopics = route.claims.some(({ type }) => type !== DELAYED_TYPE)
+      this.delays.storeSend(route, isAtTopics && this.exchange.topicFor(route) !== undefined)
+      return
+    }
     for (const exchange of route.claims) {
       if (exchange.type === DELAYED_TYPE) this.delays.store(route, exchange)
       else route.outcome |= this.exchange.store(route) << DEMAND_SHIFT
     }
-    for (const queue of route.streams)
-      route.outcome |= this.streams.store(queue, route.message) << DEMAND_SHIFT
+    for (const queue of route.streams) route.outcome |= this.streams.store(queue, route.plain) << DEMAND_SHIFT
   }
 
   deliver(route: Route): void {
+    if (route.isDelayed) return
     for (const { type } of route.claims) if (type !== DELAYED_TYPE) this.sessions.deliver(route)
   }
 
@@ -96,7 +102,7 @@ export class TopicBridge implements HostExtension {
     if (isTopicExchange(host, binding.source)) this.exchange.bindingChanged(binding, isAdded)
   }
 
-  exchangeDeleted(host: string, { name, type }: ExchangeDefinition): void {
-    if (type === DELAYED_TYPE) this.delays.deleted(host, name)
+  exchangeDeleted(host: string, exchange: ExchangeDefinition): void {
+    this.delays.deleted(host, exchange)
   }
 }

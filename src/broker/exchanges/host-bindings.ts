@@ -6,6 +6,7 @@ import type { Actor } from './model/clients.ts'
 import type { Binding, DestinationKind } from './model/definitions.ts'
 import { bindingOf, type Link } from './routing/binding-graph.ts'
 import { routingOf } from './routing/exchange-types.ts'
+import { checkFilter } from './routing/link-filter.ts'
 import { checkName, storedText } from './rules/value-checks.ts'
 
 /** The bindings of a virtual host, without the implicit ones of the default exchange. */
@@ -49,6 +50,7 @@ export class HostBindings {
     else this.#exchanges.get(binding.destination)
     routingOf(source).checkBinding?.(binding)
     if (this.#state.graph.find(row)) return false
+    checkFilter(binding.arguments)
     this.#state.parts.extension()?.checkBinding(this.#state.name, binding, actor)
     this.#state.record(['+binding', row])
     return true

@@ -1,3 +1,4 @@
+import type { Queue } from '../queues/model/queue.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
 import type { HostExchanges } from './host-exchanges.ts'
 import type { HostState } from './host-state.ts'
@@ -5,6 +6,7 @@ import { type Actor, OPERATOR } from './model/clients.ts'
 import type { ExchangeDefinition } from './model/definitions.ts'
 import { HostError, titleOf } from './model/host-error.ts'
 import { recordBytesMax } from './model/host-extension.ts'
+import { DEFAULT_FORMAT } from './model/message-format.ts'
 import { REFUSED } from './model/outcome.ts'
 import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
 
@@ -49,21 +51,33 @@ export class HostPublisher {
     return new RouteFinder(this.#state).find(this.#exchangeFor(message.exchange), message, 'publisher')
   }
 
+  /** Like `route`, for `store` after the `delayMs` of a message. Undefined if its exchange was deleted. */
+  routeDue(message: QueueMessage, wasPermitted: boolean): RouteFinder | undefined {
+    const exchange = this.#exchanges.find(message.exchange)
+    return (
+      exchange && new RouteFinder(this.#state).find(exchange, message, wasPermitted ? 'permitted' : 'queue')
+    )
+  }
+
   /** Stores all messages or, if it throws, none. If a queue refuses a message, all results have `REFUSED`. */
   storeAll(routes: readonly RouteFinder[], actor: Actor): number[] {
     const { engine, extension } = this.#state.parts
     this.#state.checkExists()
     for (const route of routes) route.dropDeleted()
     const extended = routes.filter((route) => route.needsExtension)
-    for (const route of extended) extension()?.check(route, actor)
+    for (const route of extended) this.#checked(route, actor).forgetDecoded()
     const queued = routes.filter((route) => route.queues.length > 0)
     const store = (): boolean => {
       for (const route of extended) {
         extension()?.store(route)
-        route.forgetHeaders()
+        route.shareBodies()
+        route.forgetDecoded()
       }
       const isTaken = queued.length === 0 || engine.publishAll(queued)
-      for (const route of extended) extension()?.deliver(route)
+      for (const route of extended) {
+        extension()?.deliver(route)
+        route.forgetDecoded()
+      }
       return isTaken
     }
     const bytesMax = routes.reduce((most, { message }) => Math.max(most, recordBytesMax(message)), 0)
@@ -84,10 +98,23 @@ export class HostPublisher {
 
   /** Only the first record of a message can be refused: see `QueueEngine.shareBody`. */
   storeChecked(route: RouteFinder, queues = route.queues): number {
+    const mayHaveTwoBodies = route.needsExtension && route.message.format !== DEFAULT_FORMAT
+    return mayHaveTwoBodies ? this.#storeTogether(route, queues) : this.#storeEach(route, queues)
+  }
+
+  #storeTogether(route: RouteFinder, queues: readonly Queue[]): number {
+    return this.#state.parts.engine.together(recordBytesMax(route.message), () =>
+      this.#storeEach(route, queues),
+    )
+  }
+
+  #storeEach(route: RouteFinder, queues: readonly Queue[]): number {
     const { parts } = this.#state
     const extension = route.needsExtension ? parts.extension() : undefined
     extension?.store(route)
+    route.shareBodies()
     const isTaken = queues.length === 0 || parts.engine.publish(route.message, queues)
+    route.shareBodies()
     extension?.deliver(route)
     return isTaken ? route.outcome : route.outcome | REFUSED
   }

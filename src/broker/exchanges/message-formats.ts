@@ -1,4 +1,6 @@
 import { MqError } from '../../base/errors.ts'
+import type { QueueMessage } from '../queues/model/queue-message.ts'
+import { ConvertedMessage } from './formats/converted-message.ts'
 import { JmsHeads } from './formats/jms-heads.ts'
 import type { JmsFormat } from './model/jms-format.ts'
 import { DEFAULT_FORMAT, type HeadFormat, type MessageFormat } from './model/message-format.ts'
@@ -15,6 +17,12 @@ export class MessageFormats {
   addJms(format: JmsFormat): void {
     this.#jms.set(format.id, format)
     if (format.id !== DEFAULT_FORMAT) this.add(new JmsHeads(format))
+  }
+
+  /** Converts a message of a JMS format, whose body may be encoded, to the default format. It returns any other as it is. */
+  plain(message: QueueMessage, frameBytesMax?: number): QueueMessage {
+    const isPlain = message.format === DEFAULT_FORMAT || !this.#jms.has(message.format)
+    return isPlain ? message : new ConvertedMessage(this, message, frameBytesMax)
   }
 
   /** Also for the default format. @throws MqError notSupported */

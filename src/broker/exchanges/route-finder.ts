@@ -1,6 +1,9 @@
 import { empty } from '../../base/empty.ts'
+import type { JmsHead } from '../../protocol/jms/content.ts'
+import { isTempTopicKey } from '../../protocol/jms/destination.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import { QueueMessage } from '../queues/model/queue-message.ts'
+import { shareStoredBody } from './formats/converted-message.ts'
 import type { HostState } from './host-state.ts'
 import type { Binding, ExchangeDefinition } from './model/definitions.ts'
 import type { Route } from './model/host-extension.ts'
@@ -18,8 +21,8 @@ const NO_MESSAGE = new QueueMessage()
 /** Like `Destination.visit`. An alternate exchange has no binding that could keep it. */
 const exchangeVisits = new WeakMap<ExchangeDefinition, number>()
 
-/** The extension is not asked at the exchange from which it forwards a message. */
-export type Sender = 'publisher' | 'queue' | 'extension'
+/** The extension is not asked at the exchange from which it forwards a message. For `permitted`, see `Route.wasPermitted`. */
+export type Sender = 'publisher' | 'queue' | 'extension' | 'permitted'
 
 export type BindingFilter = (binding: Binding) => boolean
 
@@ -32,6 +35,8 @@ export class RouteFinder implements Route, Walk {
   readonly claims: ExchangeDefinition[] = []
   message = NO_MESSAGE
   hasPublisher = false
+  wasPermitted = false
+  isDelayed = false
   outcome = 0
   readonly #state: HostState
   readonly #pending: ExchangeDefinition[] = []
@@ -40,6 +45,8 @@ export class RouteFinder implements Route, Walk {
   #visit = 0
   #matchCount = 0
   #headers: Table | undefined
+  #jmsHead: JmsHead | undefined
+  #plain: QueueMessage | undefined
 
   constructor(state: HostState) {
     this.host = state.name
@@ -55,14 +62,29 @@ export class RouteFinder implements Route, Walk {
     return this.#headers
   }
 
+  get jmsHead(): JmsHead {
+    this.#jmsHead ??= this.#state.parts.formats.jms(this.message.format).headOf(this.message)
+    return this.#jmsHead
+  }
+
+  get plain(): QueueMessage {
+    this.#plain ??= this.#state.parts.formats.plain(this.message)
+    return this.#plain
+  }
+
   get needsExtension(): boolean {
-    return this.streams.length + this.claims.length > 0
+    return this.streams.length + this.claims.length > 0 || this.isDelayed
   }
 
   /** @param accepts see `HostPublisher.forward` */
-  find(first: ExchangeDefinition, message: QueueMessage, sender: Sender, accepts?: BindingFilter): this {
+  find(exchange: ExchangeDefinition, message: QueueMessage, sender: Sender, accepts?: BindingFilter): this {
+    // AMQP 0-9-1 clients send all replies to the default exchange
+    const isRedirected = exchange.name === '' && isTempTopicKey(message.key)
+    const first = (isRedirected && this.#state.exchanges.get('amq.direct')) || exchange
     this.message = message
     this.hasPublisher = sender === 'publisher'
+    this.wasPermitted = sender === 'permitted'
+    this.isDelayed = this.hasPublisher && message.delayMs > 0
     if (first.name !== '') {
       this.#visit = ++RouteFinder.#visits
       this.#first = first
@@ -72,7 +94,11 @@ export class RouteFinder implements Route, Walk {
       for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#pass(next, true)
     } else if (message.moreKeys.length === 0) this.#addQueue(message.key)
     else for (const name of new Set(message.moreKeys).add(message.key)) this.#addQueue(name)
-    this.forgetHeaders()
+    if (this.isDelayed) {
+      empty(this.queues)
+      this.outcome |= ROUTED
+    }
+    this.forgetDecoded()
     return this
   }
 
@@ -90,12 +116,21 @@ export class RouteFinder implements Route, Walk {
       if (exchanges.get(exchange.name) === exchange && parts.extension()?.claim(this, exchange))
         this.claims.push(exchange)
     if (this.queues.length === 0 && !this.needsExtension) this.outcome = 0
-    this.forgetHeaders()
+    this.forgetDecoded()
   }
 
-  /** A transaction keeps its routes, and decoded headers are much larger than their bytes. */
-  forgetHeaders(): void {
+  /** Called when the message or its plain form is stored, so that the other can refer to that body. */
+  shareBodies(): void {
+    if (!this.#plain) return
+    shareStoredBody(this.#plain, this.message)
+    shareStoredBody(this.message, this.#plain)
+  }
+
+  /** A transaction keeps its routes, and decoded headers and bodies are much larger than their bytes. */
+  forgetDecoded(): void {
     this.#headers = undefined
+    this.#jmsHead = undefined
+    this.#plain = undefined
   }
 
   clear(): void {
@@ -105,7 +140,7 @@ export class RouteFinder implements Route, Walk {
     empty(this.#pending)
     this.message = NO_MESSAGE
     this.outcome = 0
-    this.#headers = undefined
+    this.forgetDecoded()
   }
 
   #pass(exchange: ExchangeDefinition, mayClaim: boolean): void {
@@ -126,7 +161,7 @@ export class RouteFinder implements Route, Walk {
   }
 
   #reach(link: Link): void {
-    if (this.#accepts?.(bindingOf(link)) === false) return
+    if (this.#accepts?.(bindingOf(link)) === false || link.filter?.(this) === false) return
     const { destination } = link
     this.#matchCount++
     if (destination.visit === this.#visit) return

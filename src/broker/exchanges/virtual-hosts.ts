@@ -7,6 +7,7 @@ import type { HostEntry } from '../../protocol/catalogue/hosts.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { routeDeadLetter } from './dead-letters.ts'
+import { DirectReplies } from './direct-replies.ts'
 import { DEFAULT_SETTINGS, type HostParts, HostState } from './host-state.ts'
 import { MessageFormats } from './message-formats.ts'
 import type { Change } from './model/change.ts'
@@ -34,6 +35,7 @@ interface HostsParts extends Pick<HostParts, 'useJms'> {
 export class VirtualHosts {
   readonly formats = new MessageFormats()
   readonly rates: QueueRates
+  readonly replies: DirectReplies
   extension: HostExtension | undefined
   /** Set by `HostDirectory`, for the hosts that belong to another group. */
   isHidden: (name: string) => boolean = () => false
@@ -46,6 +48,7 @@ export class VirtualHosts {
 
   constructor(parts: HostsParts) {
     const { engine } = parts
+    this.replies = new DirectReplies(parts.random)
     this.rates = new QueueRates({
       ...parts,
       totals: () => engine.totals,

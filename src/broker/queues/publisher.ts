@@ -57,6 +57,7 @@ export class Publisher {
 
   /** See `QueueEngine.together`. */
   together<Result>(bytesMax: number, append: () => Result): Result {
+    if (this.#isTogether) return append()
     this.check(bytesMax)
     this.#isTogether = true
     try {

@@ -3,7 +3,6 @@ import { SparseLog } from '../../base/sparse-log.ts'
 import { ConnectionServer } from '../../transport/connection-server.ts'
 import type { Gateway } from '../contract/gateway.ts'
 import { PassedClients, type RelayContext } from '../contract/passed-clients.ts'
-import { DirectReplies } from './channel/direct-replies.ts'
 import type { AmqpParts } from './channel/session.ts'
 import { AmqpError } from './codec/amqp-error.ts'
 import { AmqpConnection } from './connection/amqp-connection.ts'
@@ -27,7 +26,6 @@ export class AmqpGateway implements Gateway {
       log: new SparseLog(host.log, host.clock),
       passed: new PassedClients(context),
       scan: new HeadScan(),
-      replies: new DirectReplies(random),
       ticks: 0,
       largestBytes: 0,
     }

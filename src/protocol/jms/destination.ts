@@ -30,9 +30,13 @@ export function keyOf({ kind, name }: Destination): string {
   return kind === 'tempTopic' ? TEMP_TOPIC + name : name
 }
 
+export function isTempTopicKey(key: string): boolean {
+  return key.startsWith(TEMP_TOPIC)
+}
+
 export function destinationAt({ exchange, key }: Place): Destination {
   if (exchange === 'amq.topic') return { kind: 'topic', name: key }
-  if (key.startsWith(TEMP_TOPIC)) return { kind: 'tempTopic', name: key.slice(TEMP_TOPIC.length) }
+  if (isTempTopicKey(key)) return { kind: 'tempTopic', name: key.slice(TEMP_TOPIC.length) }
   if (exchange !== '') return { kind: 'exchange', name: key, exchange }
   return key.startsWith(TEMP_QUEUE)
     ? { kind: 'tempQueue', name: key.slice(TEMP_QUEUE.length) }

@@ -38,13 +38,12 @@ export class TopicExchange implements Audience {
   }
 
   /** The topic that gets a message which has reached the exchange. */
-  topicFor({ hasPublisher, message }: Route): Destination | undefined {
-    const topic = this.#topicOf(message.key)
-    if (!topic || hasPublisher) return topic
-    // nobody has a permission for such a message, and nobody would get its refusal
-    return this.#access.parts.settings.hasUsers || this.#access.writer.refusalOf(topic, message)
-      ? undefined
-      : topic
+  topicFor(route: Route): Destination | undefined {
+    const topic = this.#topicOf(route.message.key)
+    if (!topic || route.hasPublisher) return topic
+    if (this.#access.parts.settings.hasUsers && !route.wasPermitted) return undefined
+    // nobody would get the refusal
+    return this.#access.writer.refusalOf(topic, route.plain) ? undefined : topic
   }
 
   /** For a message that a topic or sessions get. */
@@ -52,14 +51,14 @@ export class TopicExchange implements Audience {
     const topic = this.topicFor(route)
     if (topic) {
       actor.checkTopic(topic.name, 'Pub')
-      this.#access.writer.check(topic, route.message)
-    } else this.#access.parts.engine.checkPublish(recordBytesMax(route.message))
+      this.#access.writer.check(topic, route.plain)
+    } else this.#access.parts.engine.checkPublish(recordBytesMax(route.plain))
   }
 
   /** @returns as `RecordWriter.write` */
   store(route: Route): number {
     const topic = this.topicFor(route)
-    return topic ? this.#access.writer.writeByKey(topic, route.message, this.#access.mark) : 0
+    return topic ? this.#access.writer.writeByKey(topic, route.plain, this.#access.mark) : 0
   }
 
   get hasBindings(): boolean {

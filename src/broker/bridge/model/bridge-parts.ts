@@ -50,4 +50,10 @@ export interface TopicSpread {
 }
 
 /** The kinds of the bridge's `Definitions`. */
-export const DefinitionKind = { POSITION: 10, BARRED_BINDING: 11, REMOTE_POSITION: 12, RECEIPT: 13 } as const
+export const DefinitionKind = {
+  POSITION: 10,
+  BARRED_BINDING: 11,
+  REMOTE_POSITION: 12,
+  RECEIPT: 13,
+  TICKET: 14,
+} as const

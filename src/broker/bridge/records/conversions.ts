@@ -1,5 +1,6 @@
-// A message changes its format when it crosses, so each queue has only that of its consumers (docs/mqtt/topics.md).
+// A message changes its format when it crosses, so sessions have only their own, and no other queue has that (docs/mqtt/topics.md).
 
+import { ConvertedMessage } from '../../exchanges/formats/converted-message.ts'
 import { FittingHeaders, isShort } from '../../exchanges/formats/host-head.ts'
 import type { MessageFormats } from '../../exchanges/message-formats.ts'
 import { TOPIC_EXCHANGE } from '../../exchanges/model/definitions.ts'
@@ -42,6 +43,11 @@ export function forSessions(
 ): QueueMessage {
   const properties = formats.of(source.format).propertiesOf(source)
   const message = withBodyOf(source, origin, name)
+  if (source instanceof ConvertedMessage) {
+    const { replyTo } = source.jmsHead
+    // a session can publish only to topics
+    properties.replyTo = replyTo?.kind === 'topic' ? replyTo.name : ''
+  }
   if (properties.replyTo && origin !== 'topic') properties.replyTo = nameOfKey(properties.replyTo)
   formats.headOf(SESSION_FORMAT).setProperties(message, properties)
   message.ttlMs = source.ttlMs

@@ -1,7 +1,9 @@
 import { MqError } from '../../../base/errors.ts'
 import { murmur2 } from '../../../protocol/bytes/murmur2.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
+import { ConvertedMessage } from '../../exchanges/formats/converted-message.ts'
 import { recordBytesMax } from '../../exchanges/model/host-extension.ts'
+import { GROUP_HEADER } from '../../exchanges/model/jms-format.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { quotaExceeded } from '../../quotas/quotas.ts'
@@ -62,10 +64,15 @@ export class RecordWriter {
   }
 
   headersOf(message: QueueMessage, tag: string): RecordHeaders {
-    return recordHeadersOf(this.#parts.hosts.formats.headOf(message.format).propertiesOf(message), tag)
+    const shown = recordHeadersOf(this.#parts.hosts.formats.headOf(message.format).propertiesOf(message), tag)
+    if (!(message instanceof ConvertedMessage)) return shown
+    const headers = new Map(shown.headers)
+    headers.delete(GROUP_HEADER)
+    // each JMS message has a priority and a timestamp, so each record would have its head twice
+    return { key: shown.headers.get(GROUP_HEADER) ?? shown.key, headers, needsOrigin: false }
   }
 
-  /** Writes to the queue that the routing key chooses. */
+  /** Writes to the queue that the JMS group chooses, or else the routing key. */
   writeByKey(topic: Destination, message: QueueMessage, mark = ROUTED_EVERYWHERE): number {
     const { headers, key, needsOrigin } = this.headersOf(message, tagOf(topic, message.key))
     return this.#place(topic, message, { key, headers, needsOrigin, mark })
@@ -143,6 +150,7 @@ function tagOf({ name }: Destination, key: string): string {
   return `${key}.`.startsWith(`${name}.`) ? key.slice(name.length + 1) : key
 }
 
-function hashOf({ key }: QueueMessage): number {
+function hashOf(message: QueueMessage): number {
+  const key = (message instanceof ConvertedMessage && message.jmsHead.groupId) || message.key
   return murmur2(Buffer.from(key)) & 0x7fff_ffff
 }

@@ -90,7 +90,7 @@ export class SessionBridge implements Crossing, Audience {
 
   /** For a message that sessions or a topic have claimed. */
   deliver(route: Route): void {
-    const { message } = route
+    const message = route.plain
     if (this.#access.parts.sessions.counts.subscriptions > 0)
       this.#deliver(message, nameOfKey(message.key), this.#exchange.topicFor(route) ? 'both' : 'exchange')
   }

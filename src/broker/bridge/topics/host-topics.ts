@@ -35,7 +35,7 @@ export function privateStreamTopicOf(host: string, stream: string): string {
   return `${HOST_TOPIC_PREFIX}stream_${idFrom(JSON.stringify([host, stream]))}`
 }
 
-/** The topic that gets the messages of a delayed exchange when they are due. */
+/** The topic that gets the messages of a delayed exchange when they are due. That of the default exchange gets all delayed sends. */
 export function dueTopicOf(host: string, exchange: string): string {
   return DUE_PREFIX + idFrom(JSON.stringify([host, exchange]))
 }

@@ -19,9 +19,15 @@ export function recordBytesMax({ bodyBytes, headAt, headEnd, key }: QueueMessage
 export interface Route {
   readonly host: string
   readonly message: QueueMessage
+  /** See `MessageFormats.plain`. */
+  readonly plain: QueueMessage
   readonly headers: Table
   /** False for a dead letter, and for a message that the extension forwards. */
   readonly hasPublisher: boolean
+  /** For a due message: whether its publisher had the permission for its topic. */
+  readonly wasPermitted: boolean
+  /** Whether the extension keeps it for its `delayMs`. Then it has no queues, and its other destinations are only checked. */
+  readonly isDelayed: boolean
   readonly queues: readonly Queue[]
   readonly streams: readonly Queue[]
   /** The exchanges at which the extension has claimed the message. */
@@ -37,7 +43,7 @@ export interface HostExtension {
    * @returns `also` or `instead` of the exchange's bindings, if the extension stores the message
    */
   claim(route: Route, exchange: ExchangeDefinition): 'also' | 'instead' | undefined
-  /** Called for a route with streams or claims, before anything is stored. It throws to refuse the message. */
+  /** Called for a route with streams, claims or a delay, before anything is stored. It throws to refuse the message. */
   check(route: Route, actor: Actor): void
   /** Called after `check`, and before the queues get the message, so that they can share the body of a record. */
   store(route: Route): void

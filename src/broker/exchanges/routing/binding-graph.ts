@@ -3,6 +3,7 @@ import type { BindingRow } from '../model/change.ts'
 import type { Binding, DestinationKind } from '../model/definitions.ts'
 import { type Table, tableOf } from '../model/table.ts'
 import { type Few, itemsOf, sizeOf, withItem, withoutItem } from './few.ts'
+import { filterOf, type LinkFilter } from './link-filter.ts'
 import { hasWildcard, TopicTrie } from './topic-trie.ts'
 
 /** The bindings from an exchange. */
@@ -29,6 +30,7 @@ export interface Link {
   readonly key: string
   readonly arguments: Table
   readonly argumentsText: string
+  readonly filter: LinkFilter | undefined
 }
 
 export function bindingOf({ source, destination, key, arguments: table }: Link): Binding {
@@ -97,7 +99,8 @@ export class BindingGraph {
     const [from, kind, to, key, argumentsText] = row
     const source: Source = this.#sources.get(from) ?? { name: from, byKey: new Map(), patterns: undefined }
     const destination = this.#destinations[kind].get(to) ?? { kind, name: to, links: undefined, visit: 0 }
-    const link = { source, destination, key, arguments: tableOf(argumentsText), argumentsText }
+    const table = tableOf(argumentsText)
+    const link = { source, destination, key, arguments: table, argumentsText, filter: filterOf(table) }
     if (hasWildcard(key)) {
       source.patterns ??= new TopicTrie()
       source.patterns.add(key)

@@ -3,6 +3,7 @@ import { fieldOf, isEqual, type Table, textOf } from '../model/table.ts'
 import { typeOf } from '../rules/value-checks.ts'
 import type { ExchangeType } from './exchange-type.ts'
 import { itemsOf } from './few.ts'
+import { FILTER_ARGUMENTS } from './link-filter.ts'
 
 export const HEADERS_EXCHANGE: ExchangeType = {
   checkBinding({ arguments: { 'x-match': mode = 'all' } }) {
@@ -24,7 +25,7 @@ function matches(wanted: Table, headers: Table): boolean {
   const isAny = mode === 'any' || mode === 'any-with-x'
   const isWithX = mode === 'all-with-x' || mode === 'any-with-x'
   for (const name in wanted) {
-    if (isWithX ? name === 'x-match' : name.startsWith('x-')) continue
+    if (isWithX ? name === 'x-match' || FILTER_ARGUMENTS.includes(name) : name.startsWith('x-')) continue
     const value = fieldOf(headers, name)
     const isMatch = wanted[name] === null ? value !== undefined : isEqual(wanted[name], value)
     if (isMatch === isAny) return isAny

@@ -77,7 +77,7 @@ export class Channel extends ChannelOutput {
   /** Called when the queues have a message. */
   published({ isMandatory, message }: Publication, outcome: number): void {
     const { host, parts } = this.session
-    const isReply = parts.replies.route(host.name, message)
+    const isReply = parts.broker.hosts.replies.route(host.name, message)
     if (isMandatory && !isReply && !(outcome & ROUTED)) {
       const { exchange, key: routingKey } = message
       this.send('basic.return', {

@@ -4,7 +4,7 @@ import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../broker/queues/model/receiver.ts'
 import { PEER_LIMITS } from '../../../transport/peer-link.ts'
-import { changedHead } from '../format/head-scan.ts'
+import { changedHead, FORMAT_ID } from '../format/head-scan.ts'
 import type { ChannelOutput } from './channel-output.ts'
 import { Consumer, type ConsumerOwner } from './consumer.ts'
 import { type Holder, Unacked, type Verdict } from './unacked.ts'
@@ -65,9 +65,9 @@ export class Deliveries implements ConsumerOwner {
         return
       }
       this.output.frames().deliver(tag, ++this.#lastTag, false, message)
-      this.output.frames().content(message)
+      this.output.frames().content(this.#plain(message))
     }
-    this.replies = { tag, address: parts.replies.add({ host: host.name, deliver }) }
+    this.replies = { tag, address: parts.broker.hosts.replies.add({ host: host.name, deliver }) }
   }
 
   /** Its unacknowledged messages stay with the channel. */
@@ -79,7 +79,7 @@ export class Deliveries implements ConsumerOwner {
       peer.countMemory(-consumer.memoryBytes)
       consumer.subscription.cancel()
     } else if (this.replies?.tag === tag) {
-      parts.replies.remove(this.replies.address)
+      parts.broker.hosts.replies.remove(this.replies.address)
       this.replies = undefined
     }
   }
@@ -170,8 +170,15 @@ export class Deliveries implements ConsumerOwner {
     if (output.session.terms.takesCancels) output.send('basic.cancel', { consumerTag, nowait: true })
   }
 
-  #sendContent(message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {
+  #plain(message: QueueMessage): QueueMessage {
+    if (message.format === FORMAT_ID) return message
+    const { parts, terms } = this.output.session
+    return parts.broker.hosts.formats.plain(message, terms.frameBytesMax)
+  }
+
+  #sendContent(stored: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {
     const { parts, window } = this.output.session
+    const message = this.#plain(stored)
     const { returnCount } = delivery
     this.output.frames().content(returnCount > 0 ? counted(message, returnCount) : message)
     window.count(message.bodyBytes)

@@ -11,7 +11,6 @@ import type { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PassedClients } from '../../contract/passed-clients.ts'
 import type { HeadScan } from '../format/head-scan.ts'
 import type { AmqpSettings } from '../settings.ts'
-import type { DirectReplies } from './direct-replies.ts'
 
 /** What the connections of a gateway share. */
 export interface AmqpParts {
@@ -25,7 +24,6 @@ export interface AmqpParts {
   readonly random: Random
   readonly passed: PassedClients
   readonly scan: HeadScan
-  readonly replies: DirectReplies
   /** One per second. Timeouts count them, so that a pause of the broker makes no client look late. */
   ticks: number
   /** About the largest body that was delivered lately. */

@@ -1,3 +1,4 @@
+import { REPLY_QUEUE } from '../../../broker/exchanges/direct-replies.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import { isList, type Value } from '../../../broker/exchanges/model/table.ts'
 import { TEN_YEARS_MS } from '../../../broker/exchanges/rules/settings.ts'
@@ -17,9 +18,6 @@ import { SHORTSTR_BYTES_MAX } from '../codec/wire-writer.ts'
 
 /** `QueueMessage.format` of AMQP 0-9-1. */
 export const FORMAT_ID = 1
-
-/** The name under which a client consumes direct replies, and asks for them. */
-export const REPLY_QUEUE = 'amq.rabbitmq.reply-to'
 
 /** Checks the head of a new message, and reads the few properties that the broker acts on. */
 export class HeadScan {

@@ -1,9 +1,9 @@
+import { REPLY_QUEUE } from '../../../broker/exchanges/direct-replies.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { Channel } from '../channel/channel.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import type { Fields } from '../codec/methods.ts'
-import { REPLY_QUEUE } from '../format/head-scan.ts'
 import { afterDeliveries, type Handlers } from './handler.ts'
 
 /** The methods of consumers. `ChannelInput` reads `basic.publish` and `basic.ack` itself. */

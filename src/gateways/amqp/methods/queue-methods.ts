@@ -1,10 +1,10 @@
 import { subjectOf } from '../../../access/host-permit.ts'
+import { REPLY_QUEUE } from '../../../broker/exchanges/direct-replies.ts'
 import { HostError, titleOf } from '../../../broker/exchanges/model/host-error.ts'
 import { textOf } from '../../../broker/exchanges/model/table.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Fields } from '../codec/methods.ts'
-import { REPLY_QUEUE } from '../format/head-scan.ts'
 import { afterDeliveries, type Handled, type Handlers, reply, stripped } from './handler.ts'
 
 export const queueMethods: Handlers = {
@@ -75,7 +75,7 @@ function declare(channel: Channel, given: string, method: Fields<'queue.declare'
 /** Spring AMQP detects direct reply-to like this, and a responder learns whether its requester is still there. */
 function inspectReplies(channel: Channel, queue: string, nowait: boolean): Handled {
   const { host, parts } = channel.session
-  if (queue !== REPLY_QUEUE && !parts.replies.find(host.name, queue))
+  if (queue !== REPLY_QUEUE && !parts.broker.hosts.replies.find(host.name, queue))
     throw new HostError('notFound', `no ${titleOf('queue', queue, host.name)}`)
   channel.lastQueue = queue
   return reply(channel, nowait, 'queue.declare-ok', { queue, consumerCount: 1 })

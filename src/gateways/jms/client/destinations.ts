@@ -1,4 +1,5 @@
 import { subjectOf } from '../../../access/host-permit.ts'
+import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
 import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
 import { JMS_ARGUMENT, OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
 import { NO_FIELDS, type Table } from '../../../broker/exchanges/model/table.ts'
@@ -33,6 +34,7 @@ export class Destinations {
     const { host, permit } = this.#session
     const { kind, name } = destination
     if (kind === 'queue') {
+      if (isDirectReplyKey(name)) return
       if (!permit.login.may('write', host.name, name)) permit.toPublish('', name)
       this.queueOf(name)
     } else if (isTemporary(destination)) this.#temporary(destination)

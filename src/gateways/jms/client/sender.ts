@@ -1,5 +1,6 @@
 import { checkBodySize } from '../../../access/host-publish.ts'
 import { MqError } from '../../../base/errors.ts'
+import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
 import { NEEDS_SYNC, REFUSED, ROUTED } from '../../../broker/exchanges/model/outcome.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { type Destination, exchangeOf, keyOf } from '../../../protocol/jms/destination.ts'
@@ -51,7 +52,8 @@ export class Sender {
     const routes = fresh.flatMap(({ destinations, message }) =>
       destinations.map((destination, at) => {
         // it may have been deleted since the send
-        if (destination.kind === 'queue') this.#destinations.queueOf(destination.name)
+        if (destination.kind === 'queue' && !isDirectReplyKey(destination.name))
+          this.#destinations.queueOf(destination.name)
         return host.publisher.route(this.#addressed(at === 0 ? message : message.copy(), destination))
       }),
     )
@@ -59,6 +61,7 @@ export class Sender {
       if (route.queues.some((queue) => queues.refuses(queue, route.message))) throw fullQueue(route.message)
     const outcomes =
       routes.length > 0 ? queues.beyondLimits(() => host.publisher.storeAll(routes, this.#session)) : []
+    for (const { message } of routes) this.#replyDirectly(message)
     for (const sending of fresh) this.#mark(sending)
     return [...outcomes, ...sendings.map((each) => this.#needsOf(each))].reduce((all, each) => all | each, 0)
   }
@@ -68,8 +71,14 @@ export class Sender {
     const message = this.#addressed(sending.message, sending.destinations[0] as Destination)
     const outcome = this.#session.host.publisher.publish(message, this.#session)
     if (outcome & REFUSED) throw fullQueue(message)
+    this.#replyDirectly(message)
     this.#mark(sending)
     return outcome | this.#needsOf(sending)
+  }
+
+  #replyDirectly(message: QueueMessage): void {
+    const { host, parts } = this.#session
+    if (message.delayMs <= 0) parts.broker.hosts.replies.route(host.name, message)
   }
 
   /** After a failover, a client replays its transaction, and also repeats the send that was under way. */

@@ -9,7 +9,8 @@ export function shownBytesOf(request: Request): number {
   return (countOf(request, 'bodyBytes', BROWSED_BYTES_MAX) ?? BROWSED_BYTES_MAX) + 1
 }
 
-export function contentOf({ hosts }: Broker, message: QueueMessage, shownBytes: number): MessageContent {
+export function contentOf({ hosts }: Broker, stored: QueueMessage, shownBytes: number): MessageContent {
+  const message = hosts.formats.plain(stored)
   const { body, bodyAt, bodyBytes, format } = message
   return {
     properties: { ...hosts.formats.headOf(format).propertiesOf(message) },

@@ -37,13 +37,21 @@ export const messageOperations: HostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBLI
       countMax: Math.min(countMax, MESSAGES_MAX),
       bytesMax: PAGE_BYTES_MAX,
     })
-    const items = found.map(({ isRedelivered, message }) => ({
-      exchange: message.exchange || DEFAULT_EXCHANGE,
-      routingKey: message.key,
-      isRedelivered,
-      storedMs: message.storedMs,
-      ...contentOf(visit.broker, message, shownBytes),
-    }))
+    const items: BrowsedMessage[] = []
+    let bytes = 0
+    for (const { isRedelivered, message: stored } of found) {
+      // a compressed body is larger than the engine has counted
+      if (bytes > PAGE_BYTES_MAX) break
+      const message = visit.broker.hosts.formats.plain(stored)
+      bytes += message.bodyBytes
+      items.push({
+        exchange: message.exchange || DEFAULT_EXCHANGE,
+        routingKey: message.key,
+        isRedelivered,
+        storedMs: message.storedMs,
+        ...contentOf(visit.broker, message, shownBytes),
+      })
+    }
     return { items, total: queues.statusOf(queue).ready }
   },
 

@@ -93,12 +93,13 @@ async function get(call: Call): Promise<HttpResponse> {
 }
 
 function take(
-  { host }: Call,
+  { broker, host }: Call,
   queue: Queue,
 ): Promise<{ message: QueueMessage; delivery: Delivery } | undefined> {
   return new Promise((resolve) =>
     host.queues.take(queue, {
-      deliver: (message, delivery) => resolve({ message: message.copy(), delivery }),
+      deliver: (message, delivery) =>
+        resolve({ message: broker.hosts.formats.plain(message).copy(), delivery }),
       empty: () => resolve(undefined),
     }),
   )

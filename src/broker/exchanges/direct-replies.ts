@@ -1,8 +1,14 @@
-import type { Random } from '../../../base/host.ts'
-import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import { REPLY_QUEUE } from '../format/head-scan.ts'
+import type { Random } from '../../base/host.ts'
+import type { QueueMessage } from '../queues/model/queue-message.ts'
+
+/** The name under which a client consumes direct replies, and asks for them. */
+export const REPLY_QUEUE = 'amq.rabbitmq.reply-to'
 
 const PREFIX = `${REPLY_QUEUE}.`
+
+export function isDirectReplyKey(key: string): boolean {
+  return key.length > PREFIX.length && key.startsWith(PREFIX)
+}
 
 interface Requester {
   readonly host: string
@@ -45,7 +51,7 @@ export class DirectReplies {
   }
 
   #send(host: string, key: string, message: QueueMessage): boolean {
-    if (key.length <= PREFIX.length || !key.startsWith(PREFIX)) return false
+    if (!isDirectReplyKey(key)) return false
     this.find(host, key)?.deliver(message)
     return true
   }

@@ -2,9 +2,11 @@ import { PropertyName, propertiesText } from '../../../protocol/message/message-
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import { DELAYED_TYPE, type ExchangeDefinition } from '../../exchanges/model/definitions.ts'
+import { unmet } from '../../exchanges/model/host-error.ts'
 import type { Route } from '../../exchanges/model/host-extension.ts'
 import { REFUSED, ROUTED } from '../../exchanges/model/outcome.ts'
 import type { Table } from '../../exchanges/model/table.ts'
+import type { VirtualHost } from '../../exchanges/virtual-host.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { timerOutMsAt } from '../../timer/timer-message.ts'
@@ -12,6 +14,7 @@ import type { TimerSchedule } from '../../timer/timer-schedule.ts'
 import { ONLY_ORIGIN } from '../records/record-headers.ts'
 import { DUE_PREFIX, dueTopicOf, FOR_EVER } from '../topics/host-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
+import { DelayedSends } from './delayed-sends.ts'
 import type { Feeds } from './feeds.ts'
 
 const DELAY_HEADER = 'x-delay'
@@ -28,17 +31,26 @@ export function delayMsOf({ [DELAY_HEADER]: value }: Table): number {
   return delayMs > 0 && delayMs <= DELAY_MS_MAX ? delayMs : 0
 }
 
-/** A delayed message is a timer for a private topic of its exchange. A feed routes what arrives there. */
-export class DelayedExchanges {
+function hasDueTopic({ name, type }: ExchangeDefinition): boolean {
+  return type === DELAYED_TYPE || name === ''
+}
+
+/**
+ * A delayed message is a timer for a private topic: that of its delayed exchange, or for `QueueMessage.delayMs` that of the
+ * default exchange. A feed routes what arrives there.
+ */
+export class DelayedMessages {
   readonly #access: TopicAccess
   readonly #feeds: Feeds
-  /** The exchanges that have a feed. A reset of the engine replaces all definitions. */
-  readonly #topics = new WeakMap<ExchangeDefinition, Topic>()
+  readonly #sends: DelayedSends
+  /** Those with a feed. All hosts share the default exchange, so the host stands for it. A reset of the engine replaces both. */
+  readonly #topics = new WeakMap<ExchangeDefinition | VirtualHost, Topic>()
   readonly #untrimmed = new Set<Topic>()
 
   constructor(access: TopicAccess, feeds: Feeds) {
     this.#access = access
     this.#feeds = feeds
+    this.#sends = new DelayedSends(access.parts)
   }
 
   /** Whether messages may be waiting. It uses a replicated table, so it works in any role. */
@@ -57,15 +69,29 @@ export class DelayedExchanges {
   }
 
   store({ headers, host, message }: Route, exchange: ExchangeDefinition): void {
+    this.#hold(this.#open(host, exchange), message, delayMsOf(headers))
+  }
+
+  /** For `Route.isDelayed`. */
+  checkSend({ host, message }: Route): void {
+    if (message.delayMs > DELAY_MS_MAX)
+      throw unmet(`a delay must be at most ${DELAY_MS_MAX} ms (49 days), got ${message.delayMs}`)
+    this.#access.writer.check(this.#open(host), message)
+  }
+
+  storeSend({ host, message }: Route, mayReachTopic: boolean): void {
+    this.#hold(this.#open(host), this.#sends.wrap(message, mayReachTopic), Math.ceil(message.delayMs))
+  }
+
+  #hold(due: Topic, message: QueueMessage, delayMs: number): void {
     const { store, topics } = this.#access.parts
-    const delayMs = delayMsOf(headers)
     store.renewStoreTime()
     const outMs = timerOutMsAt(store.time.wallMs(store.nextStoreTimestampMs) + delayMs)
     const systemProperties = propertiesText(
       new Map([
         [PropertyName.TIMER_DELAY_MS, String(delayMs)],
         [PropertyName.TIMER_OUT_MS, String(outMs)],
-        [PropertyName.REAL_TOPIC, this.#open(host, exchange).name],
+        [PropertyName.REAL_TOPIC, due.name],
         [PropertyName.REAL_QID, '0'],
       ]),
     )
@@ -75,43 +101,51 @@ export class DelayedExchanges {
     })
   }
 
-  deleted(host: string, exchange: string): void {
-    const name = dueTopicOf(host, exchange)
+  deleted(host: string, exchange: ExchangeDefinition): void {
+    if (!hasDueTopic(exchange)) return
+    const name = dueTopicOf(host, exchange.name)
     this.#feeds.close(name)
     void this.#access.hostTopics.delete(name)
   }
 
   serving(): void {
     const { hosts, topics } = this.#access.parts
+    this.#sends.tickets.beginTerm()
     for (const { exchanges, name } of hosts.all())
       for (const exchange of exchanges.all())
-        if (exchange.type === DELAYED_TYPE && topics.get(dueTopicOf(name, exchange.name)))
-          this.#open(name, exchange)
+        if (hasDueTopic(exchange) && topics.get(dueTopicOf(name, exchange.name))) this.#open(name, exchange)
   }
 
-  #open(host: string, exchange: ExchangeDefinition): Topic {
-    const known = this.#topics.get(exchange)
+  #open(host: string, exchange?: ExchangeDefinition): Topic {
+    const { hostTopics, parts } = this.#access
+    const owner = exchange?.name ? exchange : parts.hosts.get(host)
+    const known = this.#topics.get(owner)
     if (known && !known.isDeleted) return known
-    const { hostTopics, parts, reader } = this.#access
-    const topic = hostTopics.put(dueTopicOf(host, exchange.name), FOR_EVER)
-    this.#topics.set(exchange, topic)
+    const name = exchange?.name ?? ''
+    const topic = hostTopics.put(dueTopicOf(host, name), FOR_EVER)
+    this.#topics.set(owner, topic)
     this.#trimLater(topic)
     this.#feeds.open(topic, (record) => {
-      const message = reader.originalOf(record)
-      const format = parts.hosts.formats.of(message.format)
-      // as in RabbitMQ, the sign keeps other exchanges from delaying it again
-      format.putHeaders(message, { [DELAY_HEADER]: -delayMsOf(format.headersOf(message)) })
-      if (parts.store.refusal === undefined) this.#forward(host, exchange.name, message, record)
-      else parts.store.passDue('routing', () => this.#forward(host, exchange.name, message, record))
+      if (parts.store.refusal === undefined) this.#forward(host, name, record)
+      else parts.store.passDue('routing', () => this.#forward(host, name, record))
       this.#trimLater(topic)
     })
     return topic
   }
 
-  #forward(vhost: string, exchange: string, message: QueueMessage, record: RecordScan): void {
+  #forward(vhost: string, delayer: string, record: RecordScan): void {
     const { engine, hosts, log } = this.#access.parts
+    const [host, message] = [hosts.find(vhost), this.#access.reader.originalOf(record)]
+    const exchange = delayer || message.exchange
+    if (delayer) {
+      const format = hosts.formats.of(message.format)
+      // as in RabbitMQ, the sign keeps other exchanges from delaying it again
+      format.putHeaders(message, { [DELAY_HEADER]: -delayMsOf(format.headersOf(message)) })
+    }
     this.#feeds.admit(message, record)
-    const outcome = hosts.find(vhost)?.publisher.forward(exchange, message) ?? 0
+    let outcome = 0
+    if (host)
+      outcome = delayer ? host.publisher.forward(delayer, message) : this.#sends.release(host, message)
     if (outcome & REFUSED) log.warn({ vhost, exchange }, 'a full queue has refused a delayed message')
     if (outcome & ROUTED) return
     engine.totals.unroutable++

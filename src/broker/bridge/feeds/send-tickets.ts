@@ -1,0 +1,50 @@
+import { type BridgeParts, DefinitionKind } from '../model/bridge-parts.ts'
+import { DefinedMap } from '../model/defined-map.ts'
+
+const LAST = 'last'
+
+/** One for each term with delayed sends. The tickets of a forgotten gap count as committed. */
+const GAPS_MAX = 256
+
+/**
+ * Ties timers to the journal. A ticket is the end of the log before its timer, and the entry of the send has the last ticket.
+ * So a timer whose entry was lost in a crash has a ticket after the last one, or in the gap before the first of a later term.
+ */
+export class SendTickets {
+  readonly #parts: BridgeParts
+  /** `LAST`, and the ticket before each gap by the ticket after it. */
+  readonly #stored: DefinedMap<number>
+  #hasIssued = false
+
+  constructor(parts: BridgeParts) {
+    this.#parts = parts
+    this.#stored = new DefinedMap(parts.engine, DefinitionKind.TICKET)
+  }
+
+  beginTerm(): void {
+    this.#hasIssued = false
+  }
+
+  issue(): number {
+    const stored = this.#stored
+    const ticket = Math.max(this.#parts.store.log.end, this.#last + 1)
+    if (!this.#hasIssued) {
+      const ends = [...stored.all.keys()].filter((key) => key !== LAST).map(Number)
+      if (ends.length >= GAPS_MAX) stored.delete(String(Math.min(...ends)))
+      stored.set(String(ticket), this.#last)
+      this.#hasIssued = true
+    }
+    stored.set(LAST, ticket)
+    return ticket
+  }
+
+  isCommitted(ticket: number): boolean {
+    for (const [after, before] of this.#stored.all)
+      if (ticket > before && after !== LAST && ticket < Number(after)) return false
+    return ticket <= this.#last
+  }
+
+  get #last(): number {
+    return this.#stored.all.get(LAST) ?? -1
+  }
+}
