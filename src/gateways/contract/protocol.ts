@@ -71,6 +71,8 @@ export interface ListenerSpec {
    * Default: the brokers have consecutive ports. With `crossesGroups`, only those of the first shard have one.
    */
   readonly brokerDistance?: number
+  /** Whether the consecutive ports of later brokers are below the first one. */
+  readonly countsDown?: boolean
   /** How a start prints the addresses for clients. Default: joined by commas, in the log field `NAMEAddresses`. */
   readonly shown?: { readonly separator: string; readonly hint: string; readonly logField: string }
 }

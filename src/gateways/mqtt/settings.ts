@@ -1,15 +1,8 @@
 import { deviceSettings } from '../../access/devices/device-settings.ts'
-import {
-  dialedAddress,
-  dynamic,
-  flag,
-  integer,
-  type Setting,
-  text,
-  type ValuesOf,
-} from '../../base/setting.ts'
+import { dialedAddress, dynamic, flag, integer, type Setting, type ValuesOf } from '../../base/setting.ts'
 import { NEVER_SECONDS } from '../../broker/sessions/model/client.ts'
 import { DEFAULT_LIMITS, type SessionLimits } from '../../broker/sessions/model/limits.ts'
+import { originsSetting } from '../../transport/websocket/origins.ts'
 
 const count = (fallback: number, min: number, max: number, about: string): Setting<number> =>
   dynamic(integer(fallback, { min, max }, about))
@@ -34,12 +27,7 @@ export const mqttSettings = {
     { min: -1, max: 65_535 },
     'further port for MQTT clients, usually 9001. All MQTT ports accept WebSocket. -1: none',
   ),
-  mqttWebSocketOrigins: dynamic(
-    text('', "web pages that may connect with MQTT, besides those of localhost and of the broker's host", {
-      pattern: /^((\*|null|https?:\/\/[\w.:[\]-]+)(, *|$))*$/,
-      expected: '* or origins such as https://app.example.com, joined by commas',
-    }),
-  ),
+  mqttWebSocketOrigins: originsSetting('MQTT'),
   ...deviceSettings,
   mqttBacklogBytesMax: dynamic(
     integer(

@@ -96,6 +96,12 @@ export abstract class FrameSplitter {
     return true
   }
 
+  /** Like `next`, for a frame that ends with this byte. One that is too long is cut after `bytesMax`, and lacks the byte. */
+  protected nextUntil(last: number, bytesMax: number): boolean {
+    const at = this.#chunk.indexOf(last, this.#chunkAt)
+    return this.nextOfSize(at < 0 ? bytesMax : Math.min(this.#restBytes + at + 1 - this.#chunkAt, bytesMax))
+  }
+
   /** Drops bytes between two frames. @returns how many of them have not arrived yet */
   protected skip(bytes: number): number {
     if (this.#rest !== EMPTY) this.#dropRest()

@@ -29,6 +29,14 @@ function plain(value: Typed): Value {
   return value.type === 'float' ? value.value : BigInt(value.value)
 }
 
+/** Returns the number or the boolean that a text spells, and any other value unchanged. */
+export function fromText(value: Value): Value {
+  if (typeof value !== 'string') return value
+  if (/^[+-]?\d{1,19}$/.test(value)) return BigInt(value)
+  if (/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(value)) return Number(value)
+  return /^(true|false)$/i.test(value) ? value.toLowerCase() === 'true' : value
+}
+
 /** Each comparison of unlike types is false. */
 export function compare(sign: string, left: Value, right: Value): boolean | null {
   if (left === null || right === null) return null

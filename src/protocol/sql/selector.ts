@@ -6,6 +6,7 @@ import {
   calculate,
   compare,
   type Evaluate,
+  fromText,
   joined,
   likeTest,
   readerOf,
@@ -15,6 +16,9 @@ import {
 const LENGTH_MAX = 32 * 1024
 const PATTERN_LENGTH_MAX = 1024
 const NESTING_MAX = 100
+
+/** ActiveMQ's prefix of a selector. A text property then counts as a number or a boolean where one is expected. */
+export const CONVERTS_STRINGS = 'convert_string_expressions:'
 
 /** It never throws. */
 export type Selector = (head: JmsHead) => boolean
@@ -35,10 +39,12 @@ export function compileSelector(text: string): Selector {
 
 class SelectorParser {
   readonly #tokens: SelectorTokens
+  readonly #convertsStrings: boolean
   #nesting = 0
 
   constructor(text: string) {
-    this.#tokens = new SelectorTokens(text)
+    this.#convertsStrings = text.startsWith(CONVERTS_STRINGS)
+    this.#tokens = new SelectorTokens(this.#convertsStrings ? text.slice(CONVERTS_STRINGS.length) : text)
   }
 
   parse(): Evaluate {
@@ -88,8 +94,9 @@ class SelectorParser {
   }
 
   #compared(sign: string, left: Term): Evaluate {
-    const type = sign === '=' || sign === '<>' ? left.type : 'number'
-    const [one, other] = [this.#as(type, left), this.#as(type, this.#sum())]
+    const right = this.#sum()
+    const type = sign === '=' || sign === '<>' ? (left.type ?? right.type) : 'number'
+    const [one, other] = [this.#as(type, left), this.#as(type, right)]
     return (head) => compare(sign, one(head), other(head))
   }
 
@@ -191,7 +198,8 @@ class SelectorParser {
   #as(wanted: Term['type'], { evaluate, type }: Term): Evaluate {
     if (wanted && type && type !== wanted)
       throw this.#tokens.fault(`expected a ${wanted} before this, not a ${type}`)
-    return evaluate
+    if (type || !this.#convertsStrings || !wanted || wanted === 'string') return evaluate
+    return (head) => fromText(evaluate(head))
   }
 }
 

@@ -119,10 +119,11 @@ function consecutivePort(listener: ListenerSpec, config: Config, distance: numbe
   const { address, mode, more, port } = listenerValues(listener, config)
   if (port < 0 && more.length === 0) return {}
   if (distance === undefined && listener.modeSetting) return textsOf(listener, { mode: 'disabled' })
+  const step = listener.countsDown ? -1 : 1
   const own = (first: number): string =>
-    distance === undefined || first < 0 ? '-1' : portOf(first, distance)
+    distance === undefined || first < 0 ? '-1' : portOf(first, step * distance)
   const given = address === '' || distance === undefined ? undefined : endpointOf(address)
-  const moved = given && endpointText({ ...given, port: given.port + (distance ?? 0) })
+  const moved = given && endpointText({ ...given, port: given.port + step * (distance ?? 0) })
   return {
     ...textsOf(listener, { port: own(port), mode, address: moved }),
     ...Object.fromEntries(more.map((each) => [each.setting, own(each.port)])),

@@ -28,7 +28,7 @@ export function frameOf(opcode: number, bytes: number, payload?: Buffer): Buffer
   return frame
 }
 
-function lengthEnd(length: number): number {
+export function lengthEnd(length: number): number {
   if (length <= SHORT_MAX) return 2
   return length === 126 ? 4 : 10
 }

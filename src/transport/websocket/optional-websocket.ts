@@ -3,6 +3,7 @@ import { SMALL_BYTES } from '../buffer-pool.ts'
 import { WrappedConnection } from '../wrapped-connection.ts'
 import { CloseCode, FrameReader, frameOf, Opcode } from './frames.ts'
 import { UpgradeRequest, type WebSocketRules } from './upgrade.ts'
+import { WrittenFrames } from './written-frames.ts'
 
 const FIRST_OF_GET = 0x47
 
@@ -15,6 +16,7 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
   #events: ConnectionEvents | undefined
   #state: 'new' | 'plain' | UpgradeRequest | FrameReader | 'ended' = 'new'
   #hasUnsentPong = false
+  #written: WrittenFrames | undefined
 
   constructor(inner: Connection, rules: WebSocketRules) {
     super(inner)
@@ -34,6 +36,7 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
     const { inner } = this
     if (this.#state === 'plain') return inner.write(bytes)
     if (!(this.#state instanceof FrameReader)) return inner.bufferedBytes === 0
+    if (this.#rules.writesFrames) return this.#writeFrames(bytes)
     // a small copy saves a system call, but copies that pile up would not count in the memory budget
     if (bytes.length <= SMALL_BYTES && inner.bufferedBytes === 0)
       return inner.write(frameOf(Opcode.BINARY, bytes.length, bytes))
@@ -42,7 +45,7 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
   }
 
   override end(): void {
-    if (this.#state instanceof FrameReader) {
+    if (this.#state instanceof FrameReader && !this.#written?.isInFrame) {
       const code = this.#state.closeCode ?? CloseCode.NORMAL
       this.inner.write(frameOf(Opcode.CLOSE, 2, Buffer.of(code >> 8, code & 0xff)))
     }
@@ -66,6 +69,14 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
 
   closed(error: Error | undefined): void {
     this.#events?.closed(error)
+  }
+
+  #writeFrames(bytes: Buffer): boolean {
+    this.#written ??= new WrittenFrames()
+    this.#written.add(bytes)
+    const isAccepted = this.inner.write(bytes)
+    this.#pong()
+    return isAccepted
   }
 
   #upgrade(request: UpgradeRequest, chunk: Buffer): void {
@@ -97,7 +108,8 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
   /** Only the latest ping needs a pong (RFC 6455 §5.5.3), so pongs do not pile up. */
   #pong(): void {
     const reader = this.#state
-    if (!(reader instanceof FrameReader) || !reader.ping || this.#hasUnsentPong) return
+    if (!(reader instanceof FrameReader) || !reader.ping || this.#hasUnsentPong || this.#written?.isInFrame)
+      return
     this.#hasUnsentPong = !this.inner.write(frameOf(Opcode.PONG, reader.ping.length, reader.ping))
     reader.ping = undefined
   }

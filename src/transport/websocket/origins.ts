@@ -1,5 +1,19 @@
 import type { Connection } from '../../base/host.ts'
+import { dynamic, type Setting, text } from '../../base/setting.ts'
 import { isLoopback } from '../../base/written/address.ts'
+
+export function originsSetting(protocol: string): Setting<string> {
+  return dynamic(
+    text(
+      '',
+      `web pages that may connect with ${protocol}, besides those of localhost and of the broker's host`,
+      {
+        pattern: /^((\*|null|https?:\/\/[\w.:[\]-]+)(, *|$))*$/,
+        expected: '* or origins such as https://app.example.com, joined by commas',
+      },
+    ),
+  )
+}
 
 /**
  * Whether the page with this `Origin` may connect. Browsers let any page open a WebSocket to any address, also to

@@ -19,6 +19,8 @@ export interface WebSocketRules {
   readonly subprotocols: readonly string[]
   /** Whether text frames count as data too. The protocol must then check their encoding. */
   readonly acceptsText: boolean
+  /** Whether the protocol writes the heads of its frames (`frameOf`). Default: each write is a binary message. */
+  readonly writesFrames?: boolean
   /** Name of the setting that `origins` returns. */
   readonly originsSetting: string
   /** See `isAllowedOrigin`. */

@@ -13,6 +13,7 @@ interface Batch<Token> {
 
 /** Answers requests in order, when their changes are stored. */
 export class Answers<Token> {
+  hasRefused = false
   readonly #parts: JmsParts
   readonly #peer: ClientPeer<Token>
   readonly #batches: Batch<Token>[] = []
@@ -38,6 +39,7 @@ export class Answers<Token> {
   }
 
   refuse(token: Token | undefined, refusal: Refusal): void {
+    this.hasRefused = true
     this.#seal()
     this.#add(token === undefined ? [] : [token], refusal)
     this.#send()

@@ -58,7 +58,7 @@ export class Destinations {
   }
 
   /** Creates it on first use. */
-  queueOf(name: string): Queue {
+  queueOf(name: string, lifetime: QueueShape['lifetime'] = 'durable'): Queue {
     const { host, permit } = this.#session
     const known = host.queues.find(name)
     if (known) return known
@@ -69,7 +69,7 @@ export class Destinations {
       throw new Refusal('destination', `'${name}' is not the name of one queue`)
     permit.require('configure', 'queue', name)
     if (topic) this.admitReading(topic)
-    return this.declare(name, 'durable', 'queue', topic ? [bindingOf(topic, name)] : [])
+    return this.declare(name, lifetime, 'queue', topic ? [bindingOf(topic, name)] : [])
   }
 
   /** A temporary destination ends with this connection. A topic needs no creation. */

@@ -23,6 +23,11 @@ export class JmsClient<Token> extends HostSession<Token> {
   readonly #answers = new Answers(this.parts, this.peer)
   readonly #sender = new Sender(this, this.destinations)
 
+  /** Whether any request was refused, even if its answer still waits for earlier ones. */
+  get hasRefused(): boolean {
+    return this.#answers.hasRefused
+  }
+
   send(sending: Sending, token: Token | undefined, transaction?: Transaction): void {
     this.hasSent = true
     try {

@@ -1,0 +1,50 @@
+import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import { entryBytes } from './parts.ts'
+
+/** Clients of each version return such an id unchanged. */
+const PLAIN_ID = /^[\w.:@/+=-]{1,200}$/
+
+interface Entry<Holder> {
+  readonly id: string
+  readonly tag: number
+  readonly holder: Holder
+}
+
+/** The unacknowledged messages of a connection. Before 1.2, ACK names a message by its `message-id`. */
+export class AckIds<Holder> {
+  readonly #peer: PeerConnection
+  readonly #byId = new Map<string, Entry<Holder>>()
+  readonly #byTag = new Map<number, Entry<Holder>>()
+
+  constructor(peer: PeerConnection) {
+    this.#peer = peer
+  }
+
+  /** @returns the message id if that is usable and unique */
+  add(messageId: string, tag: number, holder: Holder): string {
+    const plain = PLAIN_ID.test(messageId) ? messageId : ''
+    // a copy, because a slice would keep the whole head in memory
+    const id = Buffer.from(plain === '' || this.#byId.has(plain) ? `${plain}~${tag}` : plain).toString()
+    const entry = { id, tag, holder }
+    this.#byId.set(id, entry)
+    this.#byTag.set(tag, entry)
+    this.#peer.countMemory(entryBytes(id))
+    return id
+  }
+
+  find(id: string): Entry<Holder> | undefined {
+    return this.#byId.get(id)
+  }
+
+  holderOf(tag: number): Holder | undefined {
+    return this.#byTag.get(tag)?.holder
+  }
+
+  delete(tag: number): void {
+    const entry = this.#byTag.get(tag)
+    if (!entry) return
+    this.#byTag.delete(tag)
+    this.#byId.delete(entry.id)
+    this.#peer.countMemory(-entryBytes(entry.id))
+  }
+}

@@ -1,0 +1,66 @@
+import { type Destination, isTemporary } from '../../../protocol/jms/destination.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
+import { addressOf, destinationOf } from '../codec/addresses.ts'
+import { lineOf } from '../codec/headers.ts'
+import { type Client, entryBytes } from './parts.ts'
+
+const TEMPORARY = /^\/temp-(queue|topic)\//
+const LIST_MAX = 64
+
+/** Translates the addresses of one connection, which has its own names for its temporary destinations. */
+export class AddressBook {
+  readonly #client: Client
+  readonly #session: string
+  readonly #temporary = new Map<string, Destination>()
+  /** By the names of the destinations. */
+  readonly #ownAddresses = new Map<string, string>()
+
+  constructor(client: Client, session: string) {
+    this.#client = client
+    this.#session = session
+  }
+
+  isNewTemporaryQueue(address: string): boolean {
+    return address.startsWith('/temp-queue/') && !this.#temporary.has(address)
+  }
+
+  /** Commas join queues and topics. A name without a prefix has the kind of the first. */
+  resolve(list: string): Destination[] {
+    const prefix = list.includes(',') && /^\/(queue|topic)\//.exec(list)?.[0]
+    if (!prefix) return [this.#resolveOne(list)]
+    const addresses = list.split(',').map((each) => each.trim())
+    if (addresses.length > LIST_MAX)
+      throw new Refusal('destination', `a list has at most ${LIST_MAX} destinations`)
+    return addresses.map((each) =>
+      this.#resolveOne(/^(\/|(queue|topic):\/\/)/.test(each) ? each : prefix + each),
+    )
+  }
+
+  /** Returns the address as other connections must write it. */
+  publish(address: string): string {
+    return TEMPORARY.test(address) ? addressOf(this.#resolveOne(address)) : address
+  }
+
+  lineOf(destination: Destination): string {
+    const own = isTemporary(destination) && this.#ownAddresses.get(destination.name)
+    return lineOf('destination', own || addressOf(destination))
+  }
+
+  #resolveOne(address: string): Destination {
+    const known = destinationOf(address) ?? this.#temporary.get(address)
+    if (known) return known
+    if (!TEMPORARY.test(address))
+      throw new Refusal(
+        'destination',
+        `a destination must begin with /queue/, /topic/, /temp-queue/, /temp-topic/, /exchange/ or /amq/queue/, got '${address.slice(0, 255)}'`,
+      )
+    // ActiveMQ's client reads such a name as a connection id and a number
+    const name = `${this.#session}:${this.#temporary.size + 1}`
+    const created: Destination = { kind: this.isNewTemporaryQueue(address) ? 'tempQueue' : 'tempTopic', name }
+    this.#client.destinations.create(created)
+    this.#client.peer.countMemory(2 * entryBytes(address))
+    this.#temporary.set(address, created)
+    this.#ownAddresses.set(name, address)
+    return created
+  }
+}

@@ -1,0 +1,99 @@
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { plainBodyOf } from '../../../protocol/jms/plain-body.ts'
+import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
+import type { Transaction } from '../../jms/client/transaction.ts'
+import type { Refusal } from '../../jms/model/refusal.ts'
+import type { Dispatch, Sink, Verdict } from '../../jms/model/requests.ts'
+import type { StompWriter } from '../codec/frame-writer.ts'
+import { lineOf, unescaped } from '../codec/headers.ts'
+import { convertedLines, stompFormat, storedLines } from '../codec/stomp-format.ts'
+import type { AckIds } from './ack-ids.ts'
+import type { AddressBook } from './address-book.ts'
+import type { StompOrder } from './orders.ts'
+import type { Client } from './parts.ts'
+
+interface Owner {
+  readonly client: Client
+  readonly writer: StompWriter
+  readonly addresses: AddressBook
+  readonly ackIds: AckIds<Subscriber>
+}
+
+/** One SUBSCRIBE. */
+export class Subscriber implements Sink {
+  readonly order: StompOrder
+  readonly consumer: JmsConsumer
+  isOpen = false
+  readonly #owner: Owner
+  readonly #line: string
+
+  constructor(owner: Owner, order: StompOrder) {
+    this.order = order
+    this.#owner = owner
+    this.#line = lineOf('subscription', order.tag)
+    this.consumer = owner.client.consume(order, this)
+    this.isOpen = true
+    this.consumer.resume()
+    if (order.isBrowser) this.consumer.whenDry(() => this.#endBrowsing())
+  }
+
+  get credit(): number {
+    return this.isOpen ? (this.order.prefetch || Number.POSITIVE_INFINITY) - this.consumer.held.count : 0
+  }
+
+  deliver(message: QueueMessage, { destination, expiresMs, redeliveries, tag }: Dispatch): void {
+    const { addresses, client, writer } = this.#owner
+    const format = client.parts.broker.hosts.formats.jms(message.format)
+    const body = format.bodyOf(message)
+    const head = message.format === stompFormat.id ? undefined : format.headOf(message)
+    const { bytes, contentType } = plainBodyOf(body, head?.contentType)
+    // Spring would not convert JSON that is labelled as plain text
+    const typed = head && body.kind !== 'text' ? { ...head, contentType } : head
+    const own = typed ? convertedLines(typed, `ID:${message.storedMs}-${message.id}`) : storedLines(message)
+    let lines = `${this.#line}${addresses.lineOf(destination)}expires:${expiresMs}\n`
+    if (redeliveries > 0) lines += `redelivered:true\nJMSXDeliveryCount:${redeliveries + 1}\n`
+    if (body.kind !== 'text' || bytes.includes(0)) lines += `content-length:${bytes.length}\n`
+    writer.write('MESSAGE', lines + (this.order.isPresettled ? own : this.#withAckId(own, tag)), bytes)
+  }
+
+  ended(refusal: Refusal): void {
+    this.#owner.client.refuse(undefined, refusal)
+  }
+
+  /** Ids stay until the commit, because ABORT leaves the messages unacknowledged. */
+  settle(last: number, verdict: Verdict, transaction: Transaction | undefined): void {
+    const { held } = this.consumer
+    for (const tag of this.order.isCumulative ? held.tags() : [last]) {
+      if (tag > last) break
+      if (!transaction) this.#owner.ackIds.delete(tag)
+      held.settle(tag, verdict, transaction)
+    }
+    this.consumer.resume()
+  }
+
+  close(): void {
+    this.isOpen = false
+    for (const tag of this.consumer.held.tags()) this.#owner.ackIds.delete(tag)
+    this.consumer.close()
+  }
+
+  /** @param lines begin with the message id */
+  #withAckId(lines: string, tag: number): string {
+    const { ackIds, writer } = this.#owner
+    const end = lines.indexOf('\n')
+    const messageId = unescaped(lines.slice('message-id:'.length, end))
+    // the ACK of a browser must not name the message of another subscription
+    const id = this.order.isBrowser ? `${messageId}~${tag}` : ackIds.add(messageId, tag, this)
+    return writer.version === '1.2'
+      ? lineOf('ack', id) + lines
+      : lineOf('message-id', id) + lines.slice(end + 1)
+  }
+
+  #endBrowsing(): void {
+    this.close()
+    this.#owner.writer.write(
+      'MESSAGE',
+      `${this.#line}${lineOf('destination', this.order.address)}message-id:0\nbrowser:end\n`,
+    )
+  }
+}

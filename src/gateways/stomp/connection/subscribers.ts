@@ -1,0 +1,108 @@
+import { exchangeOf } from '../../../protocol/jms/destination.ts'
+import type { Transaction } from '../../jms/client/transaction.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
+import type { Verdict } from '../../jms/model/requests.ts'
+import type { StompWriter } from '../codec/frame-writer.ts'
+import { flagOf, type Headers, required } from '../codec/headers.ts'
+import { AckIds } from './ack-ids.ts'
+import type { AddressBook } from './address-book.ts'
+import { orderOf, removedBy, type StompOrder } from './orders.ts'
+import { type Client, entryBytes } from './parts.ts'
+import { Subscriber } from './subscriber.ts'
+
+/** The subscriptions of a connection, and their acknowledgements. */
+export class Subscribers {
+  readonly client: Client
+  readonly writer: StompWriter
+  readonly addresses: AddressBook
+  readonly ackIds: AckIds<Subscriber>
+  readonly #byId = new Map<string, Subscriber>()
+  /** The ids of those that `reply-to` has opened. */
+  readonly #implicit = new Set<string>()
+
+  constructor(client: Client, writer: StompWriter, addresses: AddressBook) {
+    this.client = client
+    this.writer = writer
+    this.addresses = addresses
+    this.ackIds = new AckIds(client.peer)
+  }
+
+  /** @returns a promise if the subscription opens later */
+  subscribe(headers: Headers): Promise<void> | undefined {
+    const order = orderOf(headers, this.addresses.resolve(required(headers, 'destination')))
+    if (this.#implicit.has(order.address)) this.#close(order.address)
+    if (this.#byId.get(order.tag)?.isOpen)
+      throw new Refusal('invalid', 'the id of the subscription is in use')
+    this.#prepareQueues(order, flagOf(headers, 'auto-delete') ?? false)
+    const prepared = this.client.prepare(order)
+    if (!prepared) this.#open(order)
+    return prepared?.then(() => this.#open(order))
+  }
+
+  /** RabbitMQ's clients get replies without SUBSCRIBE. That of an ActiveMQ client replaces this subscription. */
+  expectReplies(address: string): void {
+    if (!this.addresses.isNewTemporaryQueue(address) || this.#byId.has(address)) return
+    this.#open(orderOf(new Map([['destination', address]]), this.addresses.resolve(address)))
+    this.#implicit.add(address)
+  }
+
+  unsubscribe(headers: Headers): void {
+    const id = headers.get('id') ?? this.#idAt(required(headers, 'destination'))
+    const removed = removedBy(headers, this.#byId.get(id)?.order)
+    this.#close(id)
+    if (!removed) return
+    this.client.subscriptions.delete(removed)
+    this.client.confirm(undefined, true)
+  }
+
+  /** An ACK can follow UNSUBSCRIBE or a cumulative ACK. That is an error only if the client relies on its effect. */
+  settle(headers: Headers, verdict: Verdict, transaction: Transaction | undefined): void {
+    const entry = this.ackIds.find(headers.get('id') ?? required(headers, 'message-id'))
+    if (entry) entry.holder.settle(entry.tag, verdict, transaction)
+    else if (transaction || headers.has('receipt'))
+      throw new Refusal('invalid', 'no unacknowledged message of this connection has that id')
+  }
+
+  /** Called before a transaction ends. */
+  release({ settlements }: Transaction, isCommitted: boolean): void {
+    for (const { tag } of settlements)
+      if (isCommitted || !this.ackIds.holderOf(tag)?.isOpen) this.ackIds.delete(tag)
+  }
+
+  /** `/amq/queue/` creates no queue. */
+  #prepareQueues(order: StompOrder, isAutoDelete: boolean): void {
+    const { destinations, host } = this.client
+    for (const each of order.destinations) {
+      const mustExist = each.kind === 'exchange' && exchangeOf(each) === ''
+      if (!mustExist && !(each.kind === 'queue' && isAutoDelete)) continue
+      destinations.admitReading({ kind: 'queue', name: each.name })
+      if (mustExist) host.queues.get(each.name, this.client)
+      else destinations.queueOf(each.name, 'transient')
+    }
+  }
+
+  #idAt(address: string): string {
+    for (const [id, { order }] of this.#byId) if (order.address === address) return id
+    return address
+  }
+
+  #open(order: StompOrder): void {
+    this.#close(order.tag)
+    this.#byId.set(order.tag, new Subscriber(this, order))
+    this.client.peer.countMemory(bytesOf(order))
+  }
+
+  #close(id: string): void {
+    const subscriber = this.#byId.get(id)
+    if (!subscriber) return
+    subscriber.close()
+    this.#byId.delete(id)
+    this.#implicit.delete(id)
+    this.client.peer.countMemory(-bytesOf(subscriber.order))
+  }
+}
+
+/** A browser keeps this after its consumer has ended. */
+function bytesOf({ address, isBrowser, selector = '', subscription, tag }: StompOrder): number {
+  return 2 * entryBytes(tag + address + (subscription?.name ?? '')) + (isBrowser ? 32 * selector.length : 0)
+}

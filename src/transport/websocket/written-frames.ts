@@ -1,0 +1,28 @@
+import { lengthEnd } from './frames.ts'
+
+/** Follows the frames of a server through writes of any size, because a control frame fits only between two of them. */
+export class WrittenFrames {
+  #headBytes = 0
+  #headEnd = 0
+  #leftBytes = 0
+
+  get isInFrame(): boolean {
+    return this.#headBytes > 0 || this.#leftBytes > 0
+  }
+
+  add(chunk: Buffer): void {
+    for (let at = 0; at < chunk.length; ) {
+      const bytes = this.#headBytes > 0 ? 0 : Math.min(this.#leftBytes, chunk.length - at)
+      if (bytes === 0) this.#addToHead(chunk[at++] as number)
+      this.#leftBytes -= bytes
+      at += bytes
+    }
+  }
+
+  #addToHead(byte: number): void {
+    if (++this.#headBytes === 1) return
+    if (this.#headBytes === 2) this.#headEnd = lengthEnd(byte)
+    if (this.#headBytes > 2 || this.#headEnd === 2) this.#leftBytes = 256 * this.#leftBytes + byte
+    if (this.#headBytes === this.#headEnd) this.#headBytes = 0
+  }
+}
