@@ -91,7 +91,11 @@ describe('a delayed send', () => {
       test.queue('q')
       commit(test, delayed('kept', { delayMs }))
       await test.pass(1000)
-      const { mock } = t.mock.method(JournalWriter.prototype, 'seal', () => undefined)
+      // the entry is late, so only the records reach the log
+      const { open } = JournalWriter.prototype
+      const { mock } = t.mock.method(JournalWriter.prototype, 'open', function (this: JournalWriter) {
+        return open.call(this, false)
+      })
       commit(test, delayed('orphan', { delayMs }), delayed('plain', { delayMs: 0 }))
       await test.pass(0)
       mock.restore()

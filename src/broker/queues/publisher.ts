@@ -154,7 +154,11 @@ export class Publisher {
     for (let index = 0; index < queues.length; index++) {
       const queue = queues[index] as Queue
       if (!queue.isDeleted && !this.isFull(queue, message))
-        targets.add(queue.id, this.#parts.rulesOf(queue).levelOf(message.priority), notes?.[index] ?? 0)
+        targets.add(
+          queue.id,
+          this.#parts.rulesOf(queue).levelOf(message.priority, message.lacksPriority),
+          notes?.[index] ?? 0,
+        )
     }
     return targets
   }
@@ -171,7 +175,7 @@ export class Publisher {
         refusers.push(queue)
         continue
       }
-      const list = queue.listAt(rulesOf(queue).levelOf(message.priority))
+      const list = queue.listAt(rulesOf(queue).levelOf(message.priority, message.lacksPriority))
       dispatchers.find(queue)?.cursorOf(list).added(message.bodyBytes)
       edits.add(queue, list, id, message)
       queue.published++

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { TestBridge } from '../../broker/bridge/test-kit/test-bridge.ts'
 import { OPERATOR } from '../../broker/exchanges/model/clients.ts'
-import { type JmsFormat, SELECTOR_ARGUMENT } from '../../broker/exchanges/model/jms-format.ts'
+import { JMS_ARGUMENT, type JmsFormat, SELECTOR_ARGUMENT } from '../../broker/exchanges/model/jms-format.ts'
 import type { MessageProperties } from '../../broker/exchanges/model/message-format.ts'
 import { textOf as jsonOf } from '../../broker/exchanges/model/table.ts'
 import { QueueMessage } from '../../broker/queues/model/queue-message.ts'
@@ -213,6 +213,20 @@ describe('the default format for JMS', () => {
       (await test.messages('q')).map((each) => [view.bodyOf(each).kind, view.groupOf(each)?.groupId]),
       [['bytes', 'b']],
     )
+  })
+
+  it('ranks as 4 without a priority, but only in a JMS queue', async (t) => {
+    const { test } = open(t)
+    for (const { name } of [
+      test.queue('jms', { [JMS_ARGUMENT]: 'queue' }),
+      test.queue('q', { 'x-max-priority': 9 }),
+    ])
+      for (const properties of [{ priority: 0 }, { priority: 3 }, {}, { priority: 5 }])
+        test.host.publisher.publish(
+          amqpMessage(name, properties, Buffer.from(`${properties.priority ?? '-'}`)),
+          OPERATOR,
+        )
+    assert.deepEqual([await test.bodies('jms'), await test.bodies('q')], [[...'5-30'], [...'530-']])
   })
 
   it('takes a reply to the subscribers of a temporary topic', async (t) => {

@@ -1,3 +1,4 @@
+import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
 import type { QueueRules } from '../../queues/model/queue-rules.ts'
 import type { AppliedPolicies } from '../model/definitions.ts'
 import type { Table, Value } from '../model/table.ts'
@@ -66,7 +67,8 @@ export class EffectiveRules implements QueueRules {
       this.overflow === 'refuse'
   }
 
-  levelOf(priority: number): number {
+  levelOf(given: number, lacksPriority = false): number {
+    const priority = lacksPriority && this.jms ? DEFAULT_PRIORITY : given
     return this.#isQuorum ? Number(priority >= QUORUM.highFrom) : Math.min(priority, this.#priorityMax)
   }
 

@@ -42,6 +42,7 @@ export function unpackMessage(
   message.note = readNote(input, queueId)
   message.format = input.number()
   message.priority = input.number()
+  message.lacksPriority = false
   message.ttlMs = input.number() - 1
   message.storedMs = input.signed()
   message.exchange = texts.at(0, buffer, input.field(), input.at)

@@ -11,6 +11,8 @@ export class QueueMessage {
   format = 0
   /** 0 to 255. */
   priority = 0
+  /** Not stored: its sender has given none, so `priority` is 0. */
+  lacksPriority = false
   /** -1: the message has no time to live of its own. */
   ttlMs = -1
   /** `QueueEngine.nowMs` when it was stored. Set by the engine. */

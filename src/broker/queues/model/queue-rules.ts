@@ -16,7 +16,7 @@ export interface QueueRules {
   /** Whether a queue that refuses still takes the message that exceeds its limit. */
   readonly mayOvershoot: boolean
   /** Maps the priority of a message to a list, 0 to 255. Higher lists are delivered first. */
-  levelOf(priority: number): number
+  levelOf(priority: number, lacksPriority?: boolean): number
   /** After so many messages of a higher list, a waiting lower list delivers one. */
   readonly overtakesMax: number
   /** Whether only one consumer gets messages: the oldest one, or the oldest one with the highest priority. */

@@ -36,6 +36,7 @@ export class HeadScan {
     const reader = this.#reader.set(message.head, message.headAt, message.headEnd)
     message.format = FORMAT_ID
     message.priority = 0
+    message.lacksPriority = true
     message.ttlMs = -1
     message.moreKeys = NO_KEYS
     this.userId = undefined
@@ -55,8 +56,11 @@ export class HeadScan {
   #read({ name, type }: Property, message: QueueMessage): void {
     const reader = this.#reader
     if (name === 'headers') this.#readHeaders(message)
-    else if (name === 'priority') message.priority = reader.octet()
-    else if (name === 'replyTo') this.wantsDirectReply = this.#isAt(reader.skip(reader.octet()), REPLY_QUEUE)
+    else if (name === 'priority') {
+      message.priority = reader.octet()
+      message.lacksPriority = false
+    } else if (name === 'replyTo')
+      this.wantsDirectReply = this.#isAt(reader.skip(reader.octet()), REPLY_QUEUE)
     else if (name === 'expiration') message.ttlMs = ttlOf(reader.repeated(this.#texts, 0))
     else if (name === 'userId') this.userId = reader.repeated(this.#texts, 1)
     else skipProperty(reader, type)
