@@ -1,0 +1,63 @@
+import type { Destination } from '../../../protocol/jms/destination.ts'
+import { malformed, type Reader } from './reader.ts'
+import type { Writer } from './writer.ts'
+
+/** In the order of their types. */
+const KINDS = ['queue', 'topic', 'tempQueue', 'tempTopic'] as const
+const SCHEMES = ['queue://', 'topic://', 'temp-queue://', 'temp-topic://']
+const FIRST_TYPE = 100
+
+type Kind = (typeof KINDS)[number]
+
+/** A comma joins several. Null is an empty list. */
+export function readDestinations(reader: Reader): readonly Destination[] {
+  const kind = readKind(reader)
+  if (!kind) return []
+  const names = (reader.string() ?? '').split(',').map((name) => name.trim())
+  return [...new Set(names)].filter(Boolean).map((name) => destinationOf(kind, name))
+}
+
+/** Also checks that a Java client can decode it, which otherwise closes its connection. */
+export function skipDestination(reader: Reader): void {
+  if (!readKind(reader)) return
+  if (!reader.flag() || reader.skip(reader.uint16()) === reader.at)
+    throw malformed('a destination has no name')
+}
+
+export function writeDestinations(writer: Writer, destinations: readonly Destination[]): Writer {
+  const [first] = destinations
+  if (!first) return writer.flag(false)
+  const names = destinations.map(
+    (each) => (each.kind === first.kind ? '' : SCHEMES[indexOf(each)]) + nameOf(each),
+  )
+  return writer.type(FIRST_TYPE + indexOf(first)).string(names.join())
+}
+
+function readKind(reader: Reader): Kind | undefined {
+  const type = reader.type()
+  if (type === 0) return undefined
+  const kind = KINDS[type - FIRST_TYPE]
+  if (!kind) throw malformed(`a destination has the type ${type}`)
+  return kind
+}
+
+function indexOf({ kind }: Destination): number {
+  return kind === 'exchange' ? 0 : KINDS.indexOf(kind)
+}
+
+/** Clients refuse an empty name, and take `,` and `?` for syntax. Other protocols allow all of that. */
+function nameOf(destination: Destination): string {
+  const name =
+    destination.kind === 'exchange'
+      ? `/exchanges/${destination.exchange}/${destination.name}`
+      : destination.name
+  return /[!-\uffff]/.test(name) ? name.replace(/[,?]/g, encodeURIComponent) : '_'
+}
+
+function destinationOf(outer: Kind, text: string): Destination {
+  const index = SCHEMES.findIndex((scheme) => text.startsWith(scheme))
+  const kind = KINDS[index] ?? outer
+  const name = text.slice(SCHEMES[index]?.length).replace(/%2C|%3F/g, decodeURIComponent)
+  const [, exchange, key = ''] = (kind === 'queue' && /^\/exchanges\/([^/]+)\/(.*)$/s.exec(name)) || []
+  return exchange ? { kind: 'exchange', name: key, exchange } : { kind, name }
+}

@@ -1,0 +1,76 @@
+import type { HeldMessages } from '../../jms/client/held-messages.ts'
+import type { Transaction } from '../../jms/client/transaction.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
+import type { Verdict } from '../../jms/model/requests.ts'
+import { ACKS } from '../codec/commands.ts'
+import { skipDestination } from '../codec/destinations.ts'
+import { malformed, type Reader } from '../codec/reader.ts'
+import { ID_TYPES } from '../codec/types.ts'
+import type { ClientState } from './client-state.ts'
+import { readTransactionId } from './transactions.ts'
+
+/** The others only extend the window. */
+const VERDICTS: Readonly<Record<number, Verdict>> = {
+  [ACKS.poison]: 'rejected',
+  [ACKS.consumed]: 'consumed',
+  [ACKS.individual]: 'consumed',
+  [ACKS.unmatched]: 'consumed',
+  // the queue expires it. If the client's clock is ahead, the delivery limit ends the repetition
+  [ACKS.expired]: 'returned',
+}
+
+/** Handles `MESSAGE_ACK` without decoding it into objects. */
+export function acknowledge({ client, consumers, ids, transactions }: ClientState, reader: Reader): void {
+  reader.skip(5)
+  skipDestination(reader)
+  const transactionId = readTransactionId(reader)
+  reader.require(ID_TYPES.consumer)
+  reader.skipString()
+  const consumer = consumers.get(reader.long(), reader.long())
+  const kind = reader.byte()
+  const given = ids.readTag(reader)
+  const last = ownTag(ids.readTag(reader), client.dispatch.tag)
+  const count = reader.int()
+  if (kind < ACKS.delivered || kind > ACKS.expired) throw malformed(`an ack has the type ${kind}`)
+  const isSingle = kind === ACKS.individual || (given === undefined && count === 1)
+  const first = isSingle ? last : ownTag(given, client.dispatch.tag)
+  const verdict = VERDICTS[kind]
+  consumer?.free(first, last)
+  if (!verdict || consumer?.source.order.isBrowser) return
+  const held = consumer?.source.held
+  const transaction = transactions.get(transactionId)
+  if (held && first !== last && last > 0) checkRange(held, first, last, count, transaction)
+  const settled = held?.settleRange(first, last, verdict, transaction) ?? 0
+  if (transaction && settled < count)
+    transaction.failure ??= new Refusal(
+      'invalid',
+      'it acknowledges messages of an earlier connection or a closed consumer',
+    )
+}
+
+/** No message has the tag 0. */
+function ownTag(tag: number | undefined, latest: number): number {
+  return tag !== undefined && tag > 0 && tag <= latest ? tag : 0
+}
+
+/** If a client reorders its prefetched messages, a range can include some that the application has not got. */
+function checkRange(
+  held: HeldMessages,
+  first: number,
+  last: number,
+  count: number,
+  transaction: Transaction | undefined,
+): void {
+  let found = 0
+  for (const tag of held.tags()) {
+    if (tag > last) break
+    if (tag >= first) found++
+  }
+  if (first < last && found <= count) return
+  const refusal = new Refusal(
+    'invalid',
+    `an ack for ${count} messages names a range of ${found}; acknowledge reordered messages one by one`,
+  )
+  if (transaction) transaction.failure ??= refusal
+  throw refusal
+}

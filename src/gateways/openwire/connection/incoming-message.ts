@@ -1,0 +1,129 @@
+import type { Clock } from '../../../base/host.ts'
+import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { int64At } from '../../../protocol/bytes/big-endian.ts'
+import { isAscii } from '../../../protocol/bytes/repeated-text.ts'
+import type { Destination } from '../../../protocol/jms/destination.ts'
+import { Sized, type Typed } from '../../../protocol/jms/typed.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
+import type { Sending } from '../../jms/model/requests.ts'
+import { skipDestination } from '../codec/destinations.ts'
+import { encodeMap, Primitives, skipValue } from '../codec/primitives.ts'
+import { malformed, type Reader } from '../codec/reader.ts'
+import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/types.ts'
+import { Writer } from '../codec/writer.ts'
+import {
+  HAS_CONTENT_AT,
+  IS_COMPRESSED_AT,
+  jmsPriorityOf,
+  OPENWIRE_FORMAT,
+  skipHeaders,
+  skipProducerId,
+} from '../format/stored-head.ts'
+import { readTransactionId } from './transactions.ts'
+
+const PROPERTIES_BYTES_MAX = 64 * 1024
+const SCHEDULED = 'AMQ_SCHEDULED_'
+
+/** Turns `MESSAGE` into a stored head and a body, without decoding it into objects. */
+export class IncomingMessage implements Sending {
+  readonly message: QueueMessage = new QueueMessage()
+  destinations: readonly Destination[] = []
+  isPersistent = false
+  producer: string | undefined
+  sequence = 0
+  /** Of the content and the properties, as they were sent. */
+  payloadBytes = 0
+  readonly #head = new Writer()
+
+  /** @param reader at `originalDestinations` */
+  read(type: number, reader: Reader, clock: Clock): void {
+    const { message } = this
+    const { buffer } = reader
+    const head = this.#head.reset().byte(type).zeros(2)
+    if (type === MESSAGE_TYPES.blob) throw new Refusal('unsupported', 'blob messages are not supported')
+    skipDestination(reader)
+    this.#readId(reader)
+    readTransactionId(reader)
+    this.#readHeaders(reader, clock)
+    const hasContent = reader.flag()
+    message.setBody(buffer, reader.skip(hasContent ? reader.int() : 0), reader.at)
+    this.#readProperties(reader)
+    if (reader.flag()) throw new Refusal('unsupported', 'an advisory message cannot be sent')
+    if (reader.has(ID_TYPES.consumer)) {
+      reader.skipString()
+      reader.skip(16)
+    }
+    head.buffer[HAS_CONTENT_AT] = Number(hasContent)
+    head.buffer[IS_COMPRESSED_AT] = Number(reader.flag())
+    message.format = OPENWIRE_FORMAT
+    message.setHead(head.buffer, 0, head.at)
+  }
+
+  #readId(reader: Reader): void {
+    reader.require(ID_TYPES.message)
+    const { at } = reader
+    if (reader.version >= TEXT_VIEW_VERSION) reader.skipString()
+    else this.#head.flag(false)
+    if (!skipProducerId(reader)) throw malformed('a message id has no producer')
+    this.sequence = reader.long()
+    this.#head.raw(reader.buffer, at, reader.skip(8))
+  }
+
+  #readHeaders(reader: Reader, clock: Clock): void {
+    const { at, buffer } = reader
+    const expirationAt = skipHeaders(reader)
+    const expiresMs = int64At(buffer, expirationAt)
+    this.#head.raw(buffer, at, reader.at)
+    this.isPersistent = buffer[expirationAt - 1] !== 0
+    this.message.priority = jmsPriorityOf(buffer.readInt8(expirationAt + 8))
+    this.message.ttlMs = expiresMs > 0 && expiresMs < 2 ** 47 ? Math.max(expiresMs - clock.nowMs(), 0) : -1
+  }
+
+  #readProperties(reader: Reader): void {
+    const { at: fieldAt, buffer, end } = reader
+    const bytes = reader.flag() ? reader.int() : 0
+    const at = reader.skip(bytes)
+    this.payloadBytes = this.message.bodyBytes + bytes
+    this.message.delayMs = 0
+    if (bytes > PROPERTIES_BYTES_MAX)
+      throw new Refusal(
+        'invalid',
+        `the properties of a message have ${bytes} bytes, but the limit is ${PROPERTIES_BYTES_MAX}`,
+      )
+    if (bytes === 0) this.#head.flag(false)
+    else if (isScheduled(reader.set(buffer, at, at + bytes)))
+      this.#schedule(new Primitives(reader.set(buffer, at, at + bytes)).map())
+    else this.#head.raw(buffer, fieldAt, at + bytes)
+    reader.set(buffer, at + bytes, end)
+  }
+
+  /** Removes the delay, which must not apply again if a consumer forwards the message. */
+  #schedule(properties: Map<string, Typed>): void {
+    if (properties.get(`${SCHEDULED}CRON`) || numberOf(properties.get(`${SCHEDULED}REPEAT`)) !== 0)
+      throw new Refusal(
+        'unsupported',
+        `${SCHEDULED}REPEAT and ${SCHEDULED}CRON are not supported; send each message with ${SCHEDULED}DELAY`,
+      )
+    const delayMs = numberOf(properties.get(`${SCHEDULED}DELAY`))
+    if (!Number.isSafeInteger(delayMs) || delayMs < 0)
+      throw new Refusal('invalid', `${SCHEDULED}DELAY must be a number of milliseconds, got ${delayMs}`)
+    properties.delete(`${SCHEDULED}DELAY`)
+    this.message.delayMs = delayMs
+    this.#head.bytes(encodeMap(properties))
+  }
+}
+
+/** Checks the properties up to the first one of the scheduler. */
+function isScheduled(reader: Reader): boolean {
+  for (let left = reader.int(); left > 0; left--) {
+    const bytes = reader.uint16()
+    const at = reader.skip(bytes)
+    if (bytes > SCHEDULED.length && isAscii(reader.buffer, at, SCHEDULED)) return true
+    skipValue(reader)
+  }
+  return false
+}
+
+function numberOf(value: Typed | undefined): number {
+  return value instanceof Sized ? value.value : Number(value ?? 0)
+}

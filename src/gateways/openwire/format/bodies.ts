@@ -1,0 +1,48 @@
+// The content of a message. Compression is zlib's, and in a bytes message follows the original size (4).
+//     text   size (4, -1 for null), modified UTF-8          map, stream   see `primitives.ts`
+import { inflateSync } from 'node:zlib'
+import type { JmsBody } from '../../../protocol/jms/content.ts'
+import { fromModified, toModified } from '../codec/modified-utf8.ts'
+import { encodeMap, encodeStream, Primitives } from '../codec/primitives.ts'
+import { Reader } from '../codec/reader.ts'
+import { MESSAGE_TYPES } from '../codec/types.ts'
+import { Writer } from '../codec/writer.ts'
+
+const INFLATED_BYTES_MAX = 16 * 1024 * 1024
+
+export function decodeBody(type: number, isCompressed: boolean, content: Buffer): JmsBody {
+  try {
+    if (!isCompressed || content.length === 0) return decodePlain(type, content)
+    const deflated = content.subarray(type === MESSAGE_TYPES.bytes ? 4 : 0)
+    return decodePlain(type, inflateSync(deflated, { maxOutputLength: INFLATED_BYTES_MAX }))
+  } catch {
+    // see `JmsFormat`: the consumer gets what the producer has sent
+    return { kind: 'bytes', bytes: content }
+  }
+}
+
+export function encodeBody(body: JmsBody): Buffer | undefined {
+  if (body.kind === 'none') return undefined
+  if (body.kind === 'map') return encodeMap(body.entries)
+  if (body.kind === 'stream') return encodeStream(body.items)
+  if (body.kind !== 'text') return body.bytes.length > 0 ? body.bytes : undefined
+  const text = toModified(body.bytes.toString())
+  return new Writer().int(text.length).raw(text).written
+}
+
+function decodePlain(type: number, bytes: Buffer): JmsBody {
+  const reader = new Reader().set(bytes)
+  const isEmpty = bytes.length === 0
+  switch (type) {
+    case MESSAGE_TYPES.text:
+      return { kind: 'text', bytes: isEmpty ? bytes : fromModified(reader.slice(Math.max(reader.int(), 0))) }
+    case MESSAGE_TYPES.map:
+      return { kind: 'map', entries: isEmpty ? new Map() : new Primitives(reader).map() }
+    case MESSAGE_TYPES.stream:
+      return { kind: 'stream', items: new Primitives(reader).stream() }
+    case MESSAGE_TYPES.object:
+      return { kind: 'object', bytes }
+    default:
+      return type === MESSAGE_TYPES.none && isEmpty ? { kind: 'none' } : { kind: 'bytes', bytes }
+  }
+}
