@@ -63,6 +63,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'access',
     'cluster',
     'gateways/contract',
+    'gateways/jms',
+    'gateways/amqp10',
   ],
   'gateways/mqtt': [
     'base',

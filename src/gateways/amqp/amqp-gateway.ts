@@ -6,6 +6,7 @@ import { PassedClients, type RelayContext } from '../contract/passed-clients.ts'
 import type { AmqpParts } from './channel/session.ts'
 import { AmqpError } from './codec/amqp-error.ts'
 import { AmqpConnection } from './connection/amqp-connection.ts'
+import { LazyGateway } from './connection/lazy-gateway.ts'
 import type { OpenSession } from './connection/open-session.ts'
 import { HeadScan } from './format/head-scan.ts'
 import { listedClients } from './listed-clients.ts'
@@ -14,10 +15,15 @@ import { listedClients } from './listed-clients.ts'
 export class AmqpGateway implements Gateway {
   readonly #parts: AmqpParts
   readonly #server: ConnectionServer<AmqpConnection>
+  readonly #amqp10: LazyGateway
   /** They end what the gateway has registered at the broker. */
   readonly #stops: (() => void)[]
 
-  constructor(context: RelayContext, { accounts, settings }: Pick<AmqpParts, 'accounts' | 'settings'>) {
+  constructor(
+    context: RelayContext,
+    { accounts, settings }: Pick<AmqpParts, 'accounts' | 'settings'>,
+    loadAmqp10: () => Promise<() => Gateway>,
+  ) {
     const { access, broker, budget, turn } = context
     const { host } = broker
     const random = host.random.fork('amqp')
@@ -29,10 +35,11 @@ export class AmqpGateway implements Gateway {
       ticks: 0,
       largestBytes: 0,
     }
+    this.#amqp10 = new LazyGateway(loadAmqp10)
     this.#server = new ConnectionServer({
       // heartbeats find dead clients, and a client may turn them off
       ...{ ...host, turn, budget, idleMsMax: Number.POSITIVE_INFINITY },
-      serve: (link) => new AmqpConnection(link, this.#parts),
+      serve: (link) => new AmqpConnection(link, this.#parts, this.#amqp10),
       onClosed: () => host.trimMemory?.(),
     })
     this.#server.watch()
@@ -43,7 +50,7 @@ export class AmqpGateway implements Gateway {
   }
 
   get connectionCount(): number {
-    return this.#server.connections.size
+    return this.#server.connections.size + (this.#amqp10.running?.connectionCount ?? 0)
   }
 
   sumOf(figure: (session: OpenSession) => number): number {
@@ -57,6 +64,7 @@ export class AmqpGateway implements Gateway {
   }
 
   tick(): void {
+    this.#amqp10.running?.tick?.()
     this.#parts.ticks++
     this.#parts.passed.tick()
     this.#parts.largestBytes -= this.#parts.largestBytes >> 3
@@ -64,13 +72,14 @@ export class AmqpGateway implements Gateway {
   }
 
   async drain(): Promise<void> {
-    await Promise.all([this.#server.close(), this.#parts.passed.drain()])
+    await Promise.all([this.#server.close(), this.#parts.passed.drain(), this.#amqp10.drain()])
     for (const stop of this.#stops.splice(0)) stop()
   }
 
   abort(): void {
     for (const connection of this.#server.connections.values()) connection.abort()
     this.#parts.passed.abort()
+    this.#amqp10.running?.abort()
     void this.drain()
   }
 

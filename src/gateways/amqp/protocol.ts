@@ -4,7 +4,7 @@ import { AmqpService } from './service.ts'
 import { amqpSettings } from './settings.ts'
 import { amqpState } from './state/amqp-state.ts'
 
-/** AMQP 0-9-1 as RabbitMQ speaks it. Its clients cannot be redirected, so followers pass them on. */
+/** AMQP 0-9-1 as RabbitMQ speaks it, and AMQP 1.0. Clients cannot be redirected, so followers pass them on. */
 export const amqp: Protocol<typeof amqpSettings> = {
   name: 'amqp',
   title: 'AMQP',

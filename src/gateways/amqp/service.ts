@@ -40,7 +40,13 @@ export class AmqpService implements Service {
   async load(): Promise<GatewayFactory> {
     const { AmqpGateway } = await import('./gateway-code.ts')
     const { management, settings } = this.#context
-    return (context) => new AmqpGateway(context, { accounts: management.hostAccounts, settings })
+    return (context) => {
+      const given = { accounts: management.hostAccounts, settings }
+      return new AmqpGateway(context, given, async () => {
+        const { amqp10Gateway } = await import('../amqp10/gateway-code.ts')
+        return () => amqp10Gateway(context, given)
+      })
+    }
   }
 
   wrap(connection: Connection): Connection {

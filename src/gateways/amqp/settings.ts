@@ -1,4 +1,5 @@
 import { dialedAddress, dynamic, integer, text, type ValuesOf, word } from '../../base/setting.ts'
+import { jmsSettings } from '../jms/model/settings.ts'
 
 export const amqpSettings = {
   advertisedAmqpAddress: dialedAddress(
@@ -8,7 +9,7 @@ export const amqpSettings = {
   amqpListenPort: integer(
     -1,
     { min: -1, max: 65_535 },
-    'port for RabbitMQ clients (AMQP 0-9-1), usually 5672. 0: any free port. -1: none',
+    'port for RabbitMQ clients (AMQP 0-9-1) and AMQP 1.0, usually 5672. 0: any free port. -1: none',
   ),
   amqpCertificateUser: word(
     'DN',
@@ -37,6 +38,7 @@ export const amqpSettings = {
       expected: 'three numbers, such as 4.2.0',
     }),
   ),
+  ...jmsSettings,
 }
 
 export type AmqpSettings = ValuesOf<typeof amqpSettings>

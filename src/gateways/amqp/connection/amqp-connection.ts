@@ -1,6 +1,8 @@
 import type { Connection } from '../../../base/host.ts'
 import { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
+import { AMQP_HEADER, SASL_HEADER } from '../../amqp10/codec/protocol-headers.ts'
+import { ContentMemory } from '../../contract/content-memory.ts'
 import { storedIn } from '../channel/channel.ts'
 import type { AmqpParts } from '../channel/session.ts'
 import type { Verdict } from '../channel/unacked.ts'
@@ -22,8 +24,8 @@ import {
   methodIdOf,
   readMethod,
 } from '../codec/methods.ts'
-import { ContentMemory } from './content-memory.ts'
 import { Handshake } from './handshake.ts'
+import type { LazyGateway } from './lazy-gateway.ts'
 import { OpenSession, type SessionPeer } from './open-session.ts'
 import { closeFields, refusalOf } from './refusal.ts'
 
@@ -44,6 +46,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   /** Set while the connection is in a virtual host. */
   session: OpenSession | undefined
   readonly #parts: AmqpParts
+  readonly #amqp10: LazyGateway
   readonly #socket: Connection
   readonly #frames = new FrameReader(this.memory)
   #handshake: Handshake | undefined
@@ -55,9 +58,10 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   /** Whether the socket has closed while messages wait for a quota. */
   #isLost = false
 
-  constructor(link: PeerLink, parts: AmqpParts) {
+  constructor(link: PeerLink, parts: AmqpParts, amqp10: LazyGateway) {
     super(link)
     this.#parts = parts
+    this.#amqp10 = amqp10
     this.#socket = link.connection
     this.#frames.expectsProtocolHeader = true
     this.#frames.bytesMax = FIRST_FRAME_BYTES_MAX
@@ -209,11 +213,13 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     return false
   }
 
-  /** The protocol header chooses the version. Any other than 0-9-1 gets that header as its answer (§4.2.2). */
+  /** The protocol header chooses the version. An unknown one gets that of 0-9-1 as its answer (§4.2.2). */
   #greet(): void {
     const { at, buffer, end } = this.#frames.payload
+    const newer = [SASL_HEADER, AMQP_HEADER].find((header) => header.compare(buffer, at, end) === 0)
     this.#frames.expectsProtocolHeader = false
-    if (PROTOCOL_HEADER.compare(buffer, at, end) === 0)
+    if (newer) void this.#await(this.#passToAmqp10(newer), 0)
+    else if (PROTOCOL_HEADER.compare(buffer, at, end) === 0)
       this.#handshake = new Handshake(this.#parts, this, this.#socket.tls)
     else {
       this.#write(PROTOCOL_HEADER)
@@ -222,9 +228,16 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
         'FRAME_ERROR',
         isTls
           ? 'the client uses TLS, but this port has no certificate. Set tlsServerCertPath and tlsServerKeyPath'
-          : `the client does not use AMQP 0-9-1: it began with 0x${buffer.toString('hex', at, end)}`,
+          : `the client does not use AMQP 0-9-1 or 1.0: it began with 0x${buffer.toString('hex', at, end)}`,
       )
     }
+  }
+
+  #passToAmqp10(header: Buffer): Promise<void> {
+    return this.#amqp10.use((gateway) => {
+      if (this.#phase === 'running')
+        gateway.accept(this.handOver(Buffer.concat([header, this.#frames.unread()])))
+    })
   }
 
   #handleFrame(handshake: Handshake, id: number): void {

@@ -1,12 +1,12 @@
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import { NO_KEYS, QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { RepeatedTexts } from '../../../protocol/bytes/repeated-text.ts'
+import type { ContentMemory } from '../../contract/content-memory.ts'
 import type { Publication } from '../channel/transaction.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import { BODY_FRAME, HEADER_FRAME, METHOD_FRAME, readBodySize } from '../codec/frames.ts'
 import type { WireReader } from '../codec/wire-reader.ts'
 import { copyBytes, SHORTSTR_BYTES_MAX } from '../codec/wire-writer.ts'
-import type { ContentMemory } from './content-memory.ts'
 
 const NO_BYTES: Buffer = Buffer.alloc(0)
 

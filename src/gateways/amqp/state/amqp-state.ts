@@ -1,4 +1,5 @@
 import type { FeatureFactory } from '../../../broker/broker.ts'
+import { amqp10Format } from '../../amqp10/message/amqp10-format.ts'
 import { AmqpFormat } from '../format/amqp-format.ts'
 import { JmsView } from '../format/jms-view.ts'
 
@@ -8,6 +9,7 @@ export const amqpState: FeatureFactory = {
   create(broker) {
     broker.hosts.formats.add(new AmqpFormat())
     broker.hosts.formats.addJms(new JmsView())
+    broker.hosts.formats.addJms(amqp10Format)
     return {}
   },
 }

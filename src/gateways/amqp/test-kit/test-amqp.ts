@@ -2,6 +2,7 @@ import type { TestContext } from 'node:test'
 import { OPERATOR } from '../../../broker/exchanges/model/clients.ts'
 import type { Table } from '../../../broker/exchanges/model/table.ts'
 import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
+import { amqp10Gateway } from '../../amqp10/amqp10-gateway.ts'
 import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../contract/test-kit/test-gateway.ts'
 import { AmqpGateway } from '../amqp-gateway.ts'
 import { amqpSettings } from '../settings.ts'
@@ -10,10 +11,15 @@ import { openingFrames, TestAmqpClient, type TestLogin } from './test-client.ts'
 
 /** The AMQP gateway of a test broker. */
 export class TestAmqp extends TestGateway {
-  readonly gateway: AmqpGateway = new AmqpGateway(this.context, {
+  readonly #given = {
     accounts: this.accounts,
     settings: fallbacksOf(amqpSettings),
-  })
+  }
+  readonly gateway: AmqpGateway = new AmqpGateway(
+    this.context,
+    this.#given,
+    async () => () => amqp10Gateway(this.context, this.#given),
+  )
 
   static open(t: Pick<TestContext, 'after'>, options: TestGatewayOptions = {}): Promise<TestAmqp> {
     return new TestAmqp({ ...options, features: [amqpState] }).listen(t)

@@ -1,5 +1,5 @@
-import type { FrameMemory } from '../../../protocol/bytes/frame-splitter.ts'
-import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
+import type { FrameMemory } from '../../protocol/bytes/frame-splitter.ts'
+import { SMALL_ITEM_BYTES } from '../../transport/memory-budget.ts'
 
 /**
  * The input memory of a connection. A large message claims its whole size in the budget before its body is read, and

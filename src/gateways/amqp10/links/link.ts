@@ -1,0 +1,151 @@
+import type { Destination } from '../../../protocol/jms/destination.ts'
+import type { JmsClient } from '../../jms/client/jms-client.ts'
+import type { Refusal } from '../../jms/model/refusal.ts'
+import { D } from '../codec/descriptors.ts'
+import { T } from '../codec/type-codes.ts'
+import type { Writer } from '../codec/writer.ts'
+import { addressOf, destinationOf, KIND_CAPABILITIES } from '../message/addresses.ts'
+import type { Attach, Terminus } from './attach.ts'
+import type { Channel } from './channel.ts'
+import { writeError } from './conditions.ts'
+import type { Token } from './receipts.ts'
+import type { Wire } from './wire.ts'
+
+/** The beginning and the end of a link. An ended link keeps its handle until the client detaches. */
+export abstract class Link {
+  readonly attach: Attach
+  readonly handle: number
+  protected readonly channel: Channel
+  protected readonly client: JmsClient<Token>
+  protected readonly wire: Wire
+  /** The broker's end, as the reply states it. */
+  protected terminus: Terminus | undefined
+  protected phase: 'opening' | 'open' | 'ended' = 'opening'
+  protected deliveryCount = 0
+  protected linkCredit = 0
+  #dynamic: Destination | undefined
+
+  constructor(channel: Channel, attach: Attach) {
+    this.attach = attach
+    this.handle = attach.handle
+    this.channel = channel
+    this.client = channel.container.client
+    this.wire = channel.container.wire
+    this.terminus = attach.terminus
+  }
+
+  /** Gets the fields of a `flow`. -1 stands for null. */
+  abstract flow(deliveryCount: number, credit: number, isDrain: boolean): void
+
+  /** Called after the reply to `attach`, and when the window of the session opens. */
+  abstract resume(): void
+
+  /** An error refuses the link. */
+  protected abstract prepare(): Promise<void> | undefined
+
+  /** Adds the fields of `attach` from `rcv-settle-mode` on. */
+  protected abstract describe(writer: Writer, isRefused: boolean): void
+
+  /** @param isClosed whether the client closes the link, instead of only detaching it */
+  protected abstract release(isClosed: boolean): void
+
+  open(): void {
+    try {
+      const work = this.prepare()
+      if (work)
+        this.channel.container.hold(
+          work.then(
+            () => this.#accept(),
+            (error) => this.#refuse(error),
+          ),
+        )
+      else this.#accept()
+    } catch (error) {
+      this.#refuse(error)
+    }
+  }
+
+  /** Handles the client's `detach`. */
+  detach(isClosed: boolean): void {
+    if (this.phase === 'ended') return
+    try {
+      this.end(isClosed)
+      this.client.confirm(() => this.#sendDetach(isClosed, undefined))
+    } catch (error) {
+      this.client.refuse((refusal) => this.#sendDetach(isClosed, refusal), error)
+    }
+  }
+
+  /** Sends no frame. */
+  end(isClosed = false): void {
+    if (this.phase === 'ended') return
+    this.phase = 'ended'
+    this.release(isClosed)
+    if (this.#dynamic && !this.client.isEnded) this.client.destinations.delete(this.#dynamic, true)
+  }
+
+  /** Closes the link for a reason in the broker. */
+  ended(error: unknown): void {
+    if (this.phase === 'ended') return
+    try {
+      this.end()
+      this.client.refuse((refusal) => this.#sendDetach(true, refusal), error)
+    } catch (failure) {
+      this.client.peer.fail(failure)
+    }
+  }
+
+  sendFlow(isDrain = false): void {
+    if (this.phase !== 'open') return
+    this.channel.flow().uint(this.handle).uint(this.deliveryCount).uint(this.linkCredit).null().flag(isDrain)
+    this.wire.send()
+  }
+
+  /** Creates the destination of a dynamic terminus. @returns undefined without an address */
+  protected resolve(terminus: Terminus): Destination | undefined {
+    const { address, capabilities, isDynamic } = terminus
+    if (!isDynamic)
+      return address
+        ? destinationOf(
+            address,
+            KIND_CAPABILITIES.findIndex((each) => capabilities.includes(each)),
+          )
+        : undefined
+    const destination: Destination = {
+      kind: capabilities.some((each) => each.endsWith('topic')) ? 'tempTopic' : 'tempQueue',
+      name: this.client.parts.random.bytes(16).toString('hex'),
+    }
+    this.client.destinations.create(destination)
+    this.#dynamic = destination
+    this.terminus = { ...terminus, address: addressOf(destination) }
+    return destination
+  }
+
+  #accept(): void {
+    this.client.confirm(() => {
+      this.#sendAttach(false)
+      if (this.phase === 'ended') return
+      this.phase = 'open'
+      this.resume()
+    })
+  }
+
+  #refuse(error: unknown): void {
+    this.client.confirm(() => this.#sendAttach(true))
+    this.ended(error)
+  }
+
+  #sendAttach(isRefused: boolean): void {
+    const { handle, isReceiver, name, senderMode } = this.attach
+    this.describe(
+      this.channel.frame(D.attach).text(name).uint(handle).flag(!isReceiver).int8(T.ubyte, senderMode),
+      isRefused,
+    )
+    this.wire.send()
+  }
+
+  #sendDetach(isClosed: boolean, refusal: Refusal | undefined): void {
+    writeError(this.channel.frame(D.detach).uint(this.handle).flag(isClosed), refusal)
+    this.wire.send()
+  }
+}

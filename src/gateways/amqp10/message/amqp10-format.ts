@@ -1,0 +1,114 @@
+import { MqError } from '../../../base/errors.ts'
+import type { JmsFormat } from '../../../broker/exchanges/model/jms-format.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { DEFAULT_PRIORITY, type JmsBody, type JmsHead } from '../../../protocol/jms/content.ts'
+import type { Typed, TypedMap } from '../../../protocol/jms/typed.ts'
+import { D } from '../codec/descriptors.ts'
+import { NO_BYTES, Reader } from '../codec/reader.ts'
+import { isText, T } from '../codec/type-codes.ts'
+import { checkValue, readEntries, readValue, writeEntries } from '../codec/values.ts'
+import { Writer } from '../codec/writer.ts'
+import { destinationOf } from './addresses.ts'
+import { readId } from './ids.ts'
+import { AMQP10_FORMAT, BODY_KIND, BODY_KINDS, JAVA_OBJECT, REPLY_KIND, Sections } from './sections.ts'
+
+/** A value of one byte can take many as an object. A body with more values counts as bytes. */
+const VALUES_MAX = 250_000
+
+const UTF8_TEXT = /^text\/[^;]*(; *charset="?utf-8"?)?$/i
+
+export const amqp10Format: JmsFormat = {
+  id: AMQP10_FORMAT,
+
+  headOf(message: QueueMessage): JmsHead {
+    const sections = Sections.of(message)
+    const { application, header, properties } = sections
+    const messageId = readId(properties, 'message')
+    const type = properties.skip(2).text()
+    const replyTo = properties.text()
+    return {
+      messageId,
+      type,
+      isPersistent: header.flag(),
+      priority: readPriority(header),
+      replyTo: replyTo ? destinationOf(replyTo, sections.annotation(REPLY_KIND)) : undefined,
+      correlationId: readId(properties, 'correlation'),
+      contentType: properties.text(),
+      contentEncoding: properties.text(),
+      timestampMs: Math.min(Math.max(properties.skip().integer(0), 0), Number.MAX_SAFE_INTEGER),
+      groupId: properties.text(),
+      groupSequence: readSequence(properties),
+      properties: readEntries(application),
+    }
+  },
+
+  bodyOf(message: QueueMessage): JmsBody {
+    const bytes = message.body.subarray(message.bodyAt, message.bodyEnd)
+    try {
+      return readBody(bytes, Sections.of(message)) ?? { kind: 'bytes', bytes }
+    } catch (error) {
+      if (error instanceof MqError) return { kind: 'bytes', bytes }
+      throw error
+    }
+  },
+
+  groupOf(message: QueueMessage) {
+    const { properties } = Sections.of(message)
+    const groupId = properties.count > 10 ? properties.skip(10).text() : undefined
+    return groupId === undefined ? undefined : { groupId, groupSequence: readSequence(properties) }
+  },
+
+  headWith(message: QueueMessage, added: TypedMap): Buffer {
+    const { application, applicationAt } = Sections.of(message)
+    const writer = new Writer().raw(message.head, message.headAt, applicationAt).map(D.applicationProperties)
+    while (application.hasMore) {
+      const [key, value] = [application.encoded(), application.encoded()]
+      if (!added.has(String(readValue(new Reader(key))))) writer.encoded(key).encoded(value)
+    }
+    return writeEntries(writer, added).end().bytes
+  },
+}
+
+export function readPriority(header: Reader): number {
+  return Math.min(Math.max(header.integer(DEFAULT_PRIORITY), 0), 9)
+}
+
+/** Qpid JMS sends a negative number as its unsigned bits. */
+function readSequence(properties: Reader): number | undefined {
+  return properties.peek() === T.null ? undefined : properties.integer() | 0
+}
+
+/** @returns undefined if JMS has no such body */
+function readBody(bytes: Buffer, sections: Sections): JmsBody | undefined {
+  const reader = new Reader(bytes)
+  const values: Typed[] = []
+  for (let count = 0; reader.hasMore && reader.descriptor() !== D.footer; ) {
+    if (isText(reader.peek())) return { kind: 'text', bytes: bytes.subarray(reader.passText(), reader.at) }
+    count += checkValue(new Reader(bytes, reader.at))
+    if (count > VALUES_MAX) return undefined
+    values.push(readValue(reader))
+  }
+  const [first = null] = values
+  const stated = BODY_KINDS[sections.annotation(BODY_KIND)]
+  if (first === null) return emptyBody(stated)
+  if (first instanceof Map) return { kind: 'map', entries: first }
+  if (Array.isArray(first)) return { kind: 'stream', items: values.flat() }
+  if (!values.every(Buffer.isBuffer)) return undefined
+  return {
+    kind: kindOfData(stated, sections.properties.skip(6)),
+    bytes: values.length > 1 ? Buffer.concat(values) : (first as Buffer),
+  }
+}
+
+function kindOfData(stated: JmsBody['kind'] | undefined, content: Reader): 'text' | 'bytes' | 'object' {
+  if (stated === 'text' || stated === 'bytes') return stated
+  const [type = '', encoding] = [content.text(), content.text()]
+  if (type === JAVA_OBJECT) return 'object'
+  return !encoding && UTF8_TEXT.test(type) ? 'text' : 'bytes'
+}
+
+function emptyBody(kind: JmsBody['kind'] | undefined): JmsBody {
+  if (kind === 'map') return { kind, entries: new Map() }
+  if (kind === 'stream') return { kind, items: [] }
+  return kind === 'bytes' ? { kind, bytes: NO_BYTES } : { kind: 'none' }
+}

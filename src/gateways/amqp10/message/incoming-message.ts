@@ -1,0 +1,132 @@
+import { MqError } from '../../../base/errors.ts'
+import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { Destination } from '../../../protocol/jms/destination.ts'
+import { Sized } from '../../../protocol/jms/typed.ts'
+import type { Sending } from '../../jms/model/requests.ts'
+import { D } from '../codec/descriptors.ts'
+import { NO_BYTES, type Reader, undecodable } from '../codec/reader.ts'
+import { checkValue, readValue } from '../codec/values.ts'
+import { destinationOf } from './addresses.ts'
+import { readPriority } from './amqp10-format.ts'
+import { AMQP10_FORMAT, BODY_KIND, DESTINATION_KIND, find, REPLY_KIND, Sections } from './sections.ts'
+
+export const HEAD_BYTES_MAX = 128 * 1024
+const ADDRESS_LENGTH_MAX = 2048
+
+/** About 100 years. Sums of times must remain safe integers. */
+const SPAN_MS_MAX = 3e12
+
+/** Checks the messages of a link, so that `amqp10Format` can read them, and finds what the broker needs. */
+export class IncomingMessage implements Sending {
+  readonly message = new QueueMessage()
+  readonly producer = undefined
+  readonly sequence = 0
+  destinations: readonly Destination[]
+  isPersistent = false
+  readonly #isRelay: boolean
+  #to: string | undefined
+  #kindCode = -1
+
+  /** @param target undefined if each message names its destination */
+  constructor(target: Destination | undefined) {
+    this.destinations = target ? [target] : []
+    this.#isRelay = !target
+  }
+
+  /** @throws MqError */
+  read(payload: Reader, nowMs: number): this {
+    const { at, buffer, end } = payload
+    const { message } = this
+    const sections = new Sections(buffer, at, end)
+    const { bodyAt, header, properties } = sections
+    if (bodyAt - at > HEAD_BYTES_MAX)
+      throw new MqError(
+        'messageIllegal',
+        `the properties of a message have ${bodyAt - at} bytes, but the limit is ${HEAD_BYTES_MAX}`,
+      )
+    while (payload.at < bodyAt) checkValue(payload)
+    checkBody(payload)
+    message.format = AMQP10_FORMAT
+    message.setHead(buffer, at, bodyAt)
+    message.setBody(buffer, bodyAt, end)
+    this.isPersistent = header.flag()
+    message.priority = readPriority(header)
+    const kindCode = this.#readAnnotations(sections, nowMs)
+    if (this.#isRelay) this.#address(properties.skip(2).text(this.#to), kindCode)
+    else properties.skip(2).passText()
+    const ttlMs = header.integer(0)
+    const expiresMs = readExpiry(properties)
+    // the time to live does not depend on the clock of the client
+    if (ttlMs > 0) message.ttlMs = spanOf(ttlMs)
+    else message.ttlMs = expiresMs > 0 ? spanOf(expiresMs - nowMs) : -1
+    return this
+  }
+
+  /** Forgets the buffer. */
+  clear(): void {
+    this.message.setHead(NO_BYTES)
+    this.message.setBody(NO_BYTES)
+  }
+
+  /** Sets the delay. @returns the kind of the destination */
+  #readAnnotations({ annotations, application }: Sections, nowMs: number): number {
+    const scheduled = readValue(find(application, 'AMQ_SCHEDULED_DELAY'))
+    let delayMs = scheduled instanceof Sized ? scheduled.value : Number(scheduled)
+    let kindCode = -1
+    while (annotations.hasMore) {
+      const at = annotations.pass(annotations.plainCode())
+      if (annotations.hasPassed(at, DESTINATION_KIND)) kindCode = annotations.integer()
+      else if (annotations.hasPassed(at, BODY_KIND) || annotations.hasPassed(at, REPLY_KIND))
+        annotations.integer()
+      else if (annotations.hasPassed(at, 'x-opt-delivery-time')) delayMs = annotations.integer() - nowMs
+      else if (annotations.hasPassed(at, 'x-opt-delivery-delay')) delayMs = annotations.integer()
+      else annotations.skip()
+    }
+    this.message.delayMs = spanOf(delayMs)
+    return kindCode
+  }
+
+  #address(to: string | undefined, kindCode: number): void {
+    if (to === undefined)
+      throw new MqError('messageIllegal', "a message on a link without an address needs the property 'to'")
+    if (to === this.#to && kindCode === this.#kindCode) return
+    checkAddress(to)
+    this.#to = to
+    this.#kindCode = kindCode
+    this.destinations = [destinationOf(to, kindCode)]
+  }
+}
+
+/** Checks the properties after `to`. */
+function readExpiry(properties: Reader): number {
+  properties.passText() // subject
+  properties.passText() // reply-to
+  properties.skip().passText() // content-type
+  properties.passText() // content-encoding
+  const expiresMs = properties.integer(0)
+  properties.integer() // creation-time
+  properties.passText() // group-id
+  properties.integer() // group-sequence
+  return expiresMs
+}
+
+function checkBody(payload: Reader): void {
+  for (; payload.hasMore; payload.skip()) {
+    const section = payload.descriptor()
+    if (section < D.data || section > D.footer)
+      throw undecodable('a section of a message is unknown or out of order')
+  }
+}
+
+/** A link keeps its last address. */
+function checkAddress({ length }: string): void {
+  if (length > ADDRESS_LENGTH_MAX)
+    throw new MqError(
+      'messageIllegal',
+      `an address has ${length} characters, but the limit is ${ADDRESS_LENGTH_MAX}`,
+    )
+}
+
+function spanOf(ms: number): number {
+  return ms > 0 ? Math.min(Math.ceil(ms), SPAN_MS_MAX) : 0
+}

@@ -1,0 +1,113 @@
+import type { JmsFormat } from '../../../broker/exchanges/model/jms-format.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { DEFAULT_PRIORITY, type JmsBody, type JmsHead } from '../../../protocol/jms/content.ts'
+import type { Dispatch } from '../../jms/model/requests.ts'
+import { D } from '../codec/descriptors.ts'
+import { NO_ITEMS, Reader } from '../codec/reader.ts'
+import { T } from '../codec/type-codes.ts'
+import { readValue, writeEntries, writeValue } from '../codec/values.ts'
+import type { Writer } from '../codec/writer.ts'
+import { addressOf, destinationOf, kindCodeOf } from './addresses.ts'
+import { writeId } from './ids.ts'
+import { BODY_KIND, BODY_KINDS, DESTINATION_KIND, JAVA_OBJECT, REPLY_KIND, Sections } from './sections.ts'
+
+const TTL_MS_MAX = 0xffff_ffff
+
+/** Writes the beginning of a message that was sent with AMQP 1.0. @returns the rest, which is not copied */
+export function writeOwn(writer: Writer, message: QueueMessage, dispatch: Dispatch, nowMs: number): Reader {
+  const { body, bodyAt, bodyEnd, head, headEnd } = message
+  const sections = Sections.of(message)
+  const { forwardedAt, header, properties } = sections
+  writeHeader(writer.list(D.header).flag(header.flag()), header.integer(DEFAULT_PRIORITY), dispatch, nowMs)
+  const isMoved = namesOther(sections, dispatch)
+  const isExpiryVoid = properties.skip(5).integer(0) > 0 && dispatch.expiresMs === 0
+  if (isMoved || isExpiryVoid) writeChanged(writer, message, dispatch, isMoved)
+  else if (head === body && headEnd === bodyAt) return new Reader(body, forwardedAt, bodyEnd)
+  else writer.raw(head, forwardedAt, headEnd)
+  return new Reader(body, bodyAt, bodyEnd)
+}
+
+/** As `writeOwn`, for a message of another protocol. */
+export function writeConverted(
+  writer: Writer,
+  { message, format }: { message: QueueMessage; format: JmsFormat },
+  dispatch: Dispatch,
+  nowMs: number,
+): Reader {
+  const [head, body] = [format.headOf(message), format.bodyOf(message)]
+  writeHeader(writer.list(D.header).flag(head.isPersistent), head.priority, dispatch, nowMs)
+  writer.map(D.messageAnnotations).symbol(BODY_KIND).int8(T.byte, BODY_KINDS.indexOf(body.kind))
+  writer.symbol(DESTINATION_KIND).int8(T.byte, kindCodeOf(dispatch.destination))
+  if (head.replyTo) writer.symbol(REPLY_KIND).int8(T.byte, kindCodeOf(head.replyTo))
+  writeProperties(writer.end(), head, body.kind === 'object' ? JAVA_OBJECT : head.contentType, dispatch)
+  if (head.properties.size > 0) writeEntries(writer.map(D.applicationProperties), head.properties).end()
+  return writeBody(writer, body)
+}
+
+/** The fields after `durable`. */
+function writeHeader(
+  writer: Writer,
+  priority: number,
+  { expiresMs, redeliveries }: Dispatch,
+  nowMs: number,
+): void {
+  const ttlMs = Math.max(expiresMs - nowMs, 1)
+  writer.int8(T.ubyte, priority).uint(expiresMs > 0 && ttlMs <= TTL_MS_MAX ? ttlMs : undefined)
+  writer.flag(false).uint(redeliveries).end()
+}
+
+/** Reads the properties up to `to`. Only for a JMS sender, that is the destination. Others may use it as they like. */
+function namesOther(sections: Sections, { destination }: Dispatch): boolean {
+  const kindCode = sections.annotation(DESTINATION_KIND)
+  const to = sections.properties.skip(2).text(destination.name)
+  if (kindCode < 0 || to === undefined || (to === destination.name && kindCode === kindCodeOf(destination)))
+    return false
+  const { kind, name } = destinationOf(to, kindCode)
+  return kind !== destination.kind || name !== destination.name
+}
+
+function writeChanged(
+  writer: Writer,
+  message: QueueMessage,
+  { destination, expiresMs }: Dispatch,
+  isMoved: boolean,
+): void {
+  const { annotations, applicationAt, properties } = Sections.of(message)
+  writer.map(D.messageAnnotations)
+  while (annotations.hasMore) {
+    const [key, value] = [annotations.encoded(), annotations.encoded()]
+    writer.encoded(key)
+    if (readValue(new Reader(key)) === DESTINATION_KIND) writer.int8(T.byte, kindCodeOf(destination))
+    else writer.encoded(value)
+  }
+  writer.end().list(D.properties)
+  for (let field = 0; properties.hasMore; field++) {
+    const value = properties.encoded()
+    if (field === 2 && isMoved) writer.text(addressOf(destination))
+    else if (field === 8) writer.int64(T.timestamp, expiresMs || undefined)
+    else writer.encoded(value)
+  }
+  writer.end().raw(message.head, applicationAt, message.headEnd)
+}
+
+function writeProperties(
+  writer: Writer,
+  head: JmsHead,
+  contentType: string | undefined,
+  { destination, expiresMs }: Dispatch,
+): void {
+  writeId(writer.list(D.properties), head.messageId).null().text(addressOf(destination))
+  writer.text(head.type).text(head.replyTo && addressOf(head.replyTo))
+  writeId(writer, head.correlationId).symbol(contentType).symbol(head.contentEncoding)
+  writer.int64(T.timestamp, expiresMs || undefined).int64(T.timestamp, head.timestampMs || undefined)
+  writer.text(head.groupId).uint(head.groupSequence).end()
+}
+
+function writeBody(writer: Writer, body: JmsBody): Reader {
+  if (body.kind === 'none') writer.descriptor(D.amqpValue).null()
+  else if (body.kind === 'map') writeValue(writer.descriptor(D.amqpValue), body.entries)
+  else if (body.kind === 'stream') writeValue(writer.descriptor(D.amqpSequence), body.items)
+  else if (body.kind === 'text') writer.descriptor(D.amqpValue).sized(T.string8, body.bytes.length)
+  else writer.descriptor(D.data).sized(T.binary8, body.bytes.length)
+  return 'bytes' in body ? new Reader(body.bytes) : NO_ITEMS
+}

@@ -1,0 +1,71 @@
+// A stored head has the sections before the body, as the sender has encoded them. The body has the others.
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { D } from '../codec/descriptors.ts'
+import { NO_ITEMS, Reader, undecodable } from '../codec/reader.ts'
+import { isText } from '../codec/type-codes.ts'
+
+export const AMQP10_FORMAT = 4
+
+export const DESTINATION_KIND = 'x-opt-jms-dest'
+export const REPLY_KIND = 'x-opt-jms-reply-to'
+export const BODY_KIND = 'x-opt-jms-msg-type'
+/** By the value of that annotation. */
+export const BODY_KINDS = ['none', 'object', 'map', 'bytes', 'stream', 'text'] as const
+export const JAVA_OBJECT = 'application/x-java-serialized-object'
+
+/** The items of the sections before the body. Each can be read once. */
+export class Sections {
+  header = NO_ITEMS
+  annotations = NO_ITEMS
+  properties = NO_ITEMS
+  application = NO_ITEMS
+  /** Where the sections begin that a consumer gets: those after the header and the delivery annotations. */
+  forwardedAt: number
+  /** Where the application properties are, or would be. */
+  applicationAt: number
+  bodyAt: number
+
+  constructor(buffer: Buffer, at: number, end: number) {
+    const reader = new Reader(buffer, at, end)
+    this.forwardedAt = at
+    this.applicationAt = at
+    this.bodyAt = at
+    for (let last = D.header - 1; reader.hasMore; this.bodyAt = reader.at) {
+      const section = reader.descriptor()
+      if (section >= D.data) break
+      if (section <= last) throw undecodable('a section of a message is unknown or out of order')
+      last = section
+      this.#read(section, reader)
+    }
+  }
+
+  static of({ head, headAt, headEnd }: QueueMessage): Sections {
+    return new Sections(head, headAt, headEnd)
+  }
+
+  /** Returns the value of an annotation that is an integer, or -1. */
+  annotation(key: string): number {
+    return find(this.annotations, key).integer()
+  }
+
+  #read(section: number, reader: Reader): void {
+    if (section === D.header) this.header = reader.list()
+    else if (section === D.deliveryAnnotations) reader.map()
+    else if (section === D.messageAnnotations) this.annotations = reader.map()
+    else if (section === D.properties) this.properties = reader.list()
+    else this.application = reader.map()
+    if (section <= D.deliveryAnnotations) this.forwardedAt = reader.at
+    if (section <= D.properties) this.applicationAt = reader.at
+  }
+}
+
+/** Returns a reader whose next value is that of an ASCII key, or null. */
+export function find({ at, buffer, end }: Reader, key: string): Reader {
+  if (at === end) return NO_ITEMS
+  const entries = new Reader(buffer, at, end)
+  for (; entries.hasMore; entries.skip()) {
+    const code = entries.plainCode()
+    if (entries.hasPassed(entries.pass(code), key) && isText(code)) break
+  }
+  return entries
+}
