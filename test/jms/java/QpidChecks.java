@@ -3,10 +3,99 @@ package interop;
 import static interop.Checks.*;
 import static interop.Jms.*;
 
+import jakarta.jms.*;
+
+import java.io.FileInputStream;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
+import java.util.List;
+
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
+
 /** Checks of Qpid JMS. Arguments: the names of checks. Default: all. */
 public final class QpidChecks {
+    private static final ConnectionFactory PULLING = with("jms.prefetchPolicy.all=0");
+
     public static void main(String[] names) {
+        check("shared", name -> shared(name, false));
+        check("shared-durable", name -> shared(name, true));
+        check("delivery-delay", QpidChecks::deliveryDelay);
+        check("prefetch-0", QpidChecks::prefetchZero);
+        check("presettled", new ContentChecks(with("jms.presettlePolicy.presettleAll=true&amqp.saslLayer=false"),
+                with("jms.presettlePolicy.presettleAll=true&amqp.maxFrameSize=4096"))::bodies);
+        check("uuid-ids", new ContentChecks(with("jms.messageIDPolicy.messageIDType=UUID"), PULLING)::replies);
+        // the test servers of ActiveMQ have no certificate
+        if (System.getenv("BROKER_KIND").equals("ternmq")) check("tls", QpidChecks::tls);
         new JmsChecks(qpid(AMQP_URL)).add();
         run(names);
+    }
+
+    private static ConnectionFactory with(String options) {
+        return qpid(AMQP_URL + "?" + options);
+    }
+
+    private static MessageConsumer join(Jms jms, String name, boolean isDurable, String selector) throws JMSException {
+        return isDurable ? jms.session.createSharedDurableConsumer(jms.topic(name), name, selector)
+                : jms.session.createSharedConsumer(jms.topic(name), name, selector);
+    }
+
+    private static void shared(String name, boolean isDurable) throws Exception {
+        try (var one = new Jms(PULLING); var two = new Jms(PULLING); var other = new Jms(PULLING, Session.AUTO_ACKNOWLEDGE, name)) {
+            var topic = one.topic(name);
+            try (var first = join(one, name, isDurable, null); var second = join(two, name, isDurable, null)) {
+                refused(JMSException.class, () -> { try (var third = new Jms(PULLING)) { join(third, name, isDurable, "n = 1"); } });
+                refused(JMSException.class, () -> { try (var third = new Jms(PULLING)) { third.session.unsubscribe(name); } });
+                var separate = join(other, name, isDurable, null);
+                one.send(topic, "1", "2", "3");
+                expect(first, "1");
+                expect(second, "2");
+                expect(separate, "1", "2", "3");
+            }
+            try (var again = join(two, name, isDurable, null)) {
+                one.send(topic, "4");
+                expect(again, isDurable ? "3" : "4");
+            }
+            if (isDurable) one.session.unsubscribe(name);
+            refused(InvalidDestinationException.class, () -> one.session.unsubscribe(name));
+        }
+    }
+
+    private static void deliveryDelay(String name) throws Exception {
+        try (var jms = new Jms(qpid(AMQP_URL))) {
+            var consumer = jms.consumer(jms.queue(name));
+            for (long delayMs : List.of(600_000L, 500L)) {
+                jms.producer.setDeliveryDelay(delayMs);
+                jms.send(jms.queue(name), "" + delayMs);
+            }
+            equal(expect(consumer, "500").getJMSDeliveryTime() <= System.currentTimeMillis(), true);
+        }
+    }
+
+    private static void prefetchZero(String name) throws Exception {
+        try (var jms = new Jms(PULLING)) {
+            var queue = jms.queue(name);
+            var first = jms.consumer(queue);
+            equal(first.receiveNoWait(), null);
+            equal(first.receive(20), null);
+            jms.send(queue, "1", "2");
+            expect(jms.consumer(queue), "1");
+            equal(first.receiveNoWait().getBody(String.class), "2");
+        }
+    }
+
+    private static void tls(String name) throws Exception {
+        var store = KeyStore.getInstance("JKS");
+        store.load(null);
+        try (var file = new FileInputStream(System.getenv("BROKER_CA"))) {
+            store.setCertificateEntry("ca", CertificateFactory.getInstance("X.509").generateCertificate(file));
+        }
+        var trust = TrustManagerFactory.getInstance("PKIX");
+        trust.init(store);
+        var context = SSLContext.getInstance("TLS");
+        context.init(null, trust.getTrustManagers(), null);
+        var factory = qpid(AMQP_URL.replace("amqp:", "amqps:"));
+        factory.setSslContext(context);
+        new ContentChecks(factory, factory).replies(name);
     }
 }
