@@ -30,7 +30,7 @@ export class SendTickets {
     const ticket = Math.max(this.#parts.store.log.end, this.#last + 1)
     if (!this.#hasIssued) {
       const ends = [...stored.all.keys()].filter((key) => key !== LAST).map(Number)
-      if (ends.length >= GAPS_MAX) stored.delete(String(Math.min(...ends)))
+      if (ends.length >= GAPS_MAX) stored.delete(String(ends.reduce((one, other) => Math.min(one, other))))
       stored.set(String(ticket), this.#last)
       this.#hasIssued = true
     }
