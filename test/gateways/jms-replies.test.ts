@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import type { Connection } from '#ternmq/base/host.ts'
+import { REPLY_QUEUE } from '#ternmq/broker/exchanges/direct-replies.ts'
+import { AmqpGateway } from '#ternmq/gateways/amqp/amqp-gateway.ts'
+import { amqpSettings } from '#ternmq/gateways/amqp/settings.ts'
+import { amqpState } from '#ternmq/gateways/amqp/state/amqp-state.ts'
+import { openingFrames, publishFrames, TestAmqpClient } from '#ternmq/gateways/amqp/test-kit/test-client.ts'
+import type { Gateway } from '#ternmq/gateways/contract/gateway.ts'
+import { fallbacksOf, TestGateway } from '#ternmq/gateways/contract/test-kit/test-gateway.ts'
+import { MqttCounters } from '#ternmq/gateways/mqtt/counters.ts'
+import { MqttGateway } from '#ternmq/gateways/mqtt/mqtt-gateway.ts'
+import { mqttSettings } from '#ternmq/gateways/mqtt/settings.ts'
+import { mqttState } from '#ternmq/gateways/mqtt/state/mqtt-state.ts'
+import { TestMqttClient } from '#ternmq/gateways/mqtt/test-kit/test-client.ts'
+import { stomp } from '#ternmq/gateways/stomp/protocol.ts'
+import { stompSettings } from '#ternmq/gateways/stomp/settings.ts'
+import { StompGateway } from '#ternmq/gateways/stomp/stomp-gateway.ts'
+import { TestStompClient } from '#ternmq/gateways/stomp/test-kit/test-client.ts'
+
+/** A STOMP gateway, and one of another protocol. */
+class TwoGateways extends TestGateway {
+  readonly gateway = new StompGateway(this.context, this.accounts, fallbacksOf(stompSettings))
+
+  static async open(t: TestContext, destination: string): Promise<[TwoGateways, TestStompClient]> {
+    const site = await new TwoGateways({
+      features: [amqpState, mqttState, ...(stomp.features ?? [])],
+    }).listen(t)
+    const client = new TestStompClient(await site.socket())
+    client.send('CONNECT', { 'accept-version': '1.2' })
+    await site.expect(client, 'CONNECTED')
+    client.send('SUBSCRIBE', { id: 's', destination })
+    await site.expect(client)
+    return [site, client]
+  }
+
+  async amqp(t: TestContext): Promise<TestAmqpClient> {
+    const parts = { accounts: this.accounts, settings: fallbacksOf(amqpSettings) }
+    const client = new TestAmqpClient(await this.#dial(t, new AmqpGateway(this.context, parts)))
+    client.write(...openingFrames())
+    await this.expect(client, 'connection.start', 'connection.tune', 'connection.open-ok', 'channel.open-ok')
+    return client
+  }
+
+  async mqtt(t: TestContext): Promise<TestMqttClient> {
+    const parts = {
+      accounts: this.accounts,
+      counters: new MqttCounters(),
+      settings: fallbacksOf(mqttSettings),
+    }
+    const client = new TestMqttClient(await this.#dial(t, new MqttGateway(this.context, parts)))
+    client.connect()
+    await this.expect(client, 'connack')
+    return client
+  }
+
+  #dial(t: TestContext, gateway: Gateway): Promise<Connection> {
+    const [{ net }, address] = [this.test.host, { host: '10.0.0.1', port: 1 }]
+    t.after(() => gateway.abort())
+    const listening = net.listen(address, (connection) => gateway.accept(connection))
+    return this.clock.advanceUntilSettled(
+      listening.then(() => net.connect(address, 1000)),
+      1000,
+    )
+  }
+}
+
+describe('a STOMP client', () => {
+  it('answers direct reply-to: at once, in a transaction, and after a delay', async (t) => {
+    const [site, client] = await TwoGateways.open(t, '/queue/q')
+    const requester = await site.amqp(t)
+    requester.send('basic.consume', { queue: REPLY_QUEUE, noAck: true, nowait: true })
+    requester.write(publishFrames(1, 'q', 'request', { replyTo: REPLY_QUEUE }))
+    await site.expect(client, 'request')
+    const address = client.headersOf('request')['reply-to'] ?? ''
+    client.publish(address, ['c'], { AMQ_SCHEDULED_DELAY: 500 })
+    client.send('BEGIN', { transaction: 't' })
+    client.publish(address, ['b'], { transaction: 't' })
+    client.publish(address, ['a'])
+    client.send('COMMIT', { transaction: 't' })
+    await site.pass(2)
+    assert.deepEqual([requester.bodies.join(), client.take()], ['a,b,c', []])
+  })
+
+  it('gets the reply of an AMQP 0-9-1 client in its temporary queue', async (t) => {
+    const [site, client] = await TwoGateways.open(t, '/temp-queue/r')
+    const [responder, { hosts, queues }] = [await site.amqp(t), site.test.broker]
+    client.publish('/queue/q', ['request'], { 'reply-to': '/temp-queue/r' })
+    await site.expect(client)
+    queues.take(queues.find('/', 'q') ?? assert.fail(), {
+      deliver(stored) {
+        const message = hosts.formats.plain(stored)
+        responder.publish(hosts.formats.of(message.format).propertiesOf(message).replyTo ?? '', 'reply')
+      },
+      empty: () => assert.fail(),
+    })
+    await site.expect(client, 'reply')
+  })
+
+  it('gets the reply of an MQTT client in a topic', async (t) => {
+    const [site, client] = await TwoGateways.open(t, '/topic/replies.me')
+    const device = await site.mqtt(t)
+    device.subscribe('a/b')
+    await site.expect(device, 'suback')
+    client.publish('/topic/a.b', ['request'], { 'reply-to': '/topic/replies.me', JMSXGroupID: 'g' })
+    await site.expect(device, 'publish a/b request')
+    const { responseTopic = '', user } = device.packets.at(-1)?.properties ?? {}
+    assert.deepEqual(user, [['JMSXGroupID', 'g']])
+    device.publish({ topic: responseTopic, payload: 'reply' })
+    await site.expect(client, 'reply')
+  })
+})
