@@ -7,7 +7,9 @@ import { SALTED_ALGORITHMS, saltedHashOf } from '../auth/salted-hash.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
+import { TestHosts } from '../broker/exchanges/test-kit/test-hosts.ts'
 import { HostLogin } from './host-login.ts'
+import { HostPermit } from './host-permit.ts'
 import { testAccess } from './test-kit/test-access.ts'
 import { testHostAccounts, testUsers } from './test-kit/test-users.ts'
 
@@ -77,6 +79,16 @@ describe('HostLogin', () => {
     assert.ok(!login.mayRoute('write', '/', 'x', 'axb-1') && !login.mayRoute('read', '/', 'x', 'k'))
     accounts.forgetHost('/')
     assert.ok(login.isValid && !login.may('write', '/', 'out1'))
+  })
+
+  it('needs permissions for the dead-letter queue that it names', async (t) => {
+    const { add, logIn } = setUp()
+    add('app', { permissions: [{ vhost: '/', configure: '^[qab]$', write: '^[ac]$', read: '^q$' }] })
+    const permit = new HostPermit(await logIn('app'), new TestHosts(t).host)
+    const declare = (name: string) => permit.toDeclare('queue', 'q', { 'x-jms-dead-letter-queue': name })
+    declare('a')
+    assert.throws(() => declare('b'), /write access to queue 'b'/)
+    assert.throws(() => declare('c'), /configure access to queue 'c'/)
   })
 
   it('ends with another password, but not with another salt', async () => {

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { QueueMessage } from '../queues/model/queue-message.ts'
+import { OPERATOR } from './model/clients.ts'
 import type { Table } from './model/table.ts'
-import { TEST_FORMAT, TestHosts } from './test-kit/test-hosts.ts'
+import { TEST_FORMAT, TestHosts, testMessage } from './test-kit/test-hosts.ts'
 
 const [QUEUE, SUBSCRIPTION] = [{ 'x-jms': 'queue' }, { 'x-jms': 'subscription' }]
 const DLQ = 'ActiveMQ.DLQ'
@@ -66,6 +68,28 @@ describe('a JMS queue', () => {
     test.host.policies.delete('p')
     await test.pass(2000)
     assert.equal(test.queue(DLQ).published, 1)
+  })
+
+  it('ends a cycle of expiries in a format of JMS', async (t) => {
+    const test = new TestHosts(t)
+    const propertiesOf = ({ head, headAt, headEnd }: QueueMessage): [string, string][] =>
+      JSON.parse(head.toString('utf8', headAt, headEnd))
+    const persistent = { isPersistent: true, priority: 4, timestampMs: 0 }
+    test.hosts.formats.addJms({
+      id: 9,
+      headOf: (message) => ({ ...persistent, properties: new Map(propertiesOf(message)) }),
+      headWith: (message, more) => Buffer.from(JSON.stringify([...propertiesOf(message), ...more])),
+      bodyOf: () => assert.fail('not read'),
+      groupOf: () => undefined,
+    })
+    test.policy('p', { 'message-ttl': 5 })
+    const queues = [test.queue('q', SUBSCRIPTION), test.queue(DLQ, { 'x-dead-letter-exchange': 'amq.topic' })]
+    test.bind('amq.topic', 'q', '#')
+    const message = Object.assign(testMessage('amq.topic', ['x']), { format: 9 })
+    message.setHead(Buffer.from('[]'))
+    test.host.publisher.publish(message, OPERATOR)
+    await test.pass(200)
+    for (const queue of queues) assert.deepEqual([queue.published, queue.listAt(0).count], [1, 0])
   })
 
   it('prefers a dead-letter exchange, through which subscriptions do not loop', async (t) => {

@@ -48,6 +48,10 @@ export class Consumers {
     return this.#all.has(receiver)
   }
 
+  isWaiting(receiver: Receiver): boolean {
+    return this.#all.get(receiver) === true && !this.#resting?.has(receiver) && receiver.credit > 0
+  }
+
   isActive(receiver: Receiver): boolean {
     return this.#active ? receiver === this.#active : !this.#single
   }
@@ -107,7 +111,7 @@ export class Consumers {
     return line.length > 0 ? line[0] : undefined
   }
 
-  /** Called when the result of `next` gets a message. */
+  /** Called when a waiting consumer has had its turn. */
   rotate(receiver: Receiver): void {
     if (this.#line.length < 2 || this.#active) return
     this.#leave(receiver)

@@ -234,14 +234,28 @@ export class Dispatcher {
       (id < cursor.deliveredEnd || !this.#isFlowing)
     )
       this.#removals.kill(new Lease(this, cursor, id, message.bodyBytes), 'expired', message)
-    else if (!consumer || this.#admits(cursor, consumer, message)) this.#deliver(cursor, consumer, message)
+    else if (consumer) this.#select(cursor, consumer, message)
+    else this.#deliver(cursor, undefined, message)
     return true
   }
 
-  #admits(cursor: QueueCursor, consumer: Receiver, message: QueueMessage): boolean {
+  #select(cursor: QueueCursor, next: Receiver, message: QueueMessage): void {
     const group = this.consumers.grouper?.groupOf?.(message) ?? 0
-    if (group !== 0 || consumer.accepts) this.#selection ??= new Selection(this.consumers)
-    return this.#selection?.admits(cursor, consumer, message, group) ?? true
+    if (group !== 0 || next.accepts) this.#selection ??= new Selection(this.consumers)
+    const owner = this.#selection?.ownerOf(group)
+    // this saves the other consumers a look
+    const consumer = owner && this.#awaits(owner, cursor, message.id) ? owner : next
+    if (this.#selection?.admits(cursor, consumer, message, group) ?? true)
+      this.#deliver(cursor, consumer, message)
+  }
+
+  /** Whether this message would be the next one in the consumer's own turn. */
+  #awaits(consumer: Receiver, cursor: QueueCursor, id: number): boolean {
+    return (
+      this.consumers.isWaiting(consumer) &&
+      this.#headOf(cursor, consumer) === id &&
+      this.#nextCursor(this.#parts.rulesOf(this.queue), consumer) === cursor
+    )
   }
 
   #deliver(cursor: QueueCursor, consumer: Receiver | undefined, message: QueueMessage): void {

@@ -38,6 +38,10 @@ export class Selection {
     return (this.#lists.get(cursor)?.scans.get(consumer) ?? cursor).head
   }
 
+  ownerOf(group: number): Receiver | undefined {
+    return this.#owners.get(Math.abs(group))
+  }
+
   /** How many messages to read ahead. Consumers at different depths would discard each other's long reads. */
   wantedAt(id: number): number {
     this.#streak = id >= this.#lastId && id < this.#lastId + NEAR_IDS ? this.#streak + 1 : 1
