@@ -4,7 +4,9 @@ import java.util.Random;
 import java.util.Scanner;
 import java.util.concurrent.Semaphore;
 
-import org.apache.activemq.*;
+import org.apache.activemq.ActiveMQConnectionFactory;
+import org.apache.activemq.ActiveMQMessageProducer;
+import org.apache.activemq.AsyncCallback;
 import org.apache.qpid.jms.JmsConnectionFactory;
 
 /** Each line of the input has a URL, a count, and the sends in flight. It sends and consumes that many persistent messages. */

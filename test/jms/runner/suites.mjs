@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { SuiteKit } from '../../client-kit/suite-kit.mjs'
+import { matrixSuite } from '../matrix/suite.mjs'
 import { FOLDER, withBroker } from './brokers.mjs'
 
 const kit = new SuiteKit({ folder: 'test/jms', withBroker })
@@ -12,6 +13,7 @@ export function suitesWith(kills) {
     kit.java('openwire5', 'OpenWireChecks', { also, jars: join(FOLDER, 'client5') }),
     kit.java('qpid', 'QpidChecks', { also }),
     kit.java('mixed', 'MixedChecks'),
+    matrixSuite,
     kit.java('kills', 'KillChecks', killing),
     { ...kit.java('leaders', 'KillChecks', { ...killing, shape: 'raft' }), isTernmqOnly: true },
   ]
