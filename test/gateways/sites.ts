@@ -14,6 +14,7 @@ export const PORTS = {
   kafkaListenPort: '0',
   amqpListenPort: '0',
   mqttListenPort: '0',
+  openwireListenPort: '0',
   linePort: '0',
 }
 

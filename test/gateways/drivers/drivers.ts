@@ -4,7 +4,8 @@ import { grpc } from './grpc.ts'
 import { kafka } from './kafka.ts'
 import { line } from './line.ts'
 import { mqtt } from './mqtt.ts'
+import { openwire } from './openwire.ts'
 import { rocketmq } from './rocketmq.ts'
 
 /** A new protocol adds its driver here. */
-export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, mqtt, line]
+export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, mqtt, openwire, line]
