@@ -78,6 +78,10 @@ export interface TestBrokerOptions {
   readonly amqp?: boolean
   /** Serves MQTT clients too, at `mqttUrl`. Default: false. */
   readonly mqtt?: boolean
+  /** Serves ActiveMQ's clients too, at `openwireUrl`. Default: false. */
+  readonly openwire?: boolean
+  /** Serves STOMP clients too, at `stompUrl`. Default: false. */
+  readonly stomp?: boolean
   /** Broker settings with RocketMQ's names (docs/reference/settings.md). Default: none. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Logger for the broker and the NameServer, with pino's methods. Default: none. */
@@ -114,6 +118,8 @@ const optionRules: RulesOf<TestBrokerOptions> = {
   kafka: yesOrNo,
   amqp: yesOrNo,
   mqtt: yesOrNo,
+  openwire: yesOrNo,
+  stomp: yesOrNo,
   settings: settingsRule,
   log: LOGGER_RULE,
 }
@@ -159,6 +165,8 @@ export class TestBroker {
     kafka = false,
     amqp = false,
     mqtt = false,
+    openwire = false,
+    stomp = false,
     replicas,
     settings = {},
     log = silent,
@@ -171,7 +179,7 @@ export class TestBroker {
     )
     this.#group = new TestGroup(
       this.#machine,
-      { replicas, serves: { grpc, kafka, amqp, mqtt } },
+      { replicas, serves: { grpc, kafka, amqp, mqtt, openwire, stomp } },
       (host, own) => this.#startPart(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
     )
   }
@@ -223,6 +231,29 @@ export class TestBroker {
   /** The URLs of all members, for MQTT clients that reconnect to another one. */
   get mqttUrls(): string[] {
     return this.#group.portsOf('mqtt').map((port) => `mqtt://127.0.0.1:${port}`)
+  }
+
+  /** URL for ActiveMQ's clients. With `replicas`, that of the present leader. Empty without the option `openwire`. */
+  get openwireUrl(): string {
+    return this.#ofLeader(this.openwireUrls)
+  }
+
+  /** The URLs of all members, for a `failover:` URL. */
+  get openwireUrls(): string[] {
+    return this.#group.portsOf('openwire').map((port) => `tcp://127.0.0.1:${port}`)
+  }
+
+  /**
+   * WebSocket URL for STOMP clients, whose port also accepts plain TCP. With `replicas`, that of the present leader.
+   * Empty without the option `stomp`.
+   */
+  get stompUrl(): string {
+    return this.#ofLeader(this.stompUrls)
+  }
+
+  /** The URLs of all members, for STOMP clients that reconnect to another one. */
+  get stompUrls(): string[] {
+    return this.#group.portsOf('stomp').map((port) => `ws://127.0.0.1:${port}`)
   }
 
   /**

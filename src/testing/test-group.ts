@@ -16,6 +16,8 @@ const PORTS = {
   kafka: { setting: 'kafkaListenPort', distance: 3 },
   amqp: { setting: 'amqpListenPort', distance: 4 },
   mqtt: { setting: 'mqttListenPort', distance: 5 },
+  openwire: { setting: 'openwireListenPort', distance: 6 },
+  stomp: { setting: 'stompListenPort', distance: 7 },
 } as const
 
 type Protocol = keyof typeof PORTS
