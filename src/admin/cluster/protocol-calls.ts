@@ -1,4 +1,5 @@
 import { decodeHostReport, type JsonTable } from '../../protocol/body/host-reports.ts'
+import { hasDataOf } from '../../protocol/model/port-facts.ts'
 import { type Option, text } from '../option.ts'
 import type { VerbContext } from '../verb.ts'
 import type { BrokerAddress, BrokerChoice, Fields } from './cluster.ts'
@@ -26,7 +27,8 @@ export function protocolCalls(protocol: 'amqp' | 'mqtt'): ProtocolCalls {
     const first = masters[0] as BrokerAddress
     if (choice.broker !== undefined) return first.address
     for (const { address } of masters)
-      if ((await context.dialects.servedAt(address)).some(({ name }) => name === protocol)) return address
+      if ((await context.dialects.servedAt(address)).some(({ name }) => hasDataOf(name, protocol)))
+        return address
     if ((await placeOf(context.cluster, first.address, '/')).ownGroup === undefined)
       context.warn(`no running master has ${protocol}ListenPort, so ${first.brokerName} is used`)
     return first.address

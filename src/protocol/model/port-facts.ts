@@ -38,3 +38,8 @@ export const KAFKA_USE_INFO = 'kafkaUse'
 
 /** A group that is no `member` of a Kafka cluster is `busy` with clients or transactions, has been `used`, or is `new`. */
 export type KafkaUse = 'member' | 'busy' | 'used' | 'new'
+
+/** Whether a broker with this protocol has the data that the verbs of another one manage. JMS and STOMP use AMQP's queues. */
+export function hasDataOf(served: string, wanted: string): boolean {
+  return served === wanted || (wanted === 'amqp' && ['openwire', 'stomp'].includes(served))
+}

@@ -1,5 +1,6 @@
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
+import { hasDataOf } from '../../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../../contract/gateway.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
 import type { StartupImport } from './definitions/startup-import.ts'
@@ -20,7 +21,7 @@ export class ManagementService implements Service {
     if (settings.amqpDefinitionsFile === '') return
     const { StartupImport } = await import('./management-code.ts')
     this.#startup = new StartupImport(host.disk, settings.amqpDefinitionsFile, () =>
-      management.protocols().includes('amqp'),
+      management.protocols().some((each) => hasDataOf(each, 'amqp')),
     )
   }
 

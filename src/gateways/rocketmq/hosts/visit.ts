@@ -8,6 +8,7 @@ import { type Actor, OPERATOR } from '../../../broker/exchanges/model/clients.ts
 import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
 import { DEFAULT_HOST } from '../../../protocol/catalogue/hosts.ts'
 import type { Request } from '../../../protocol/frame/request.ts'
+import { hasDataOf } from '../../../protocol/model/port-facts.ts'
 import type { Management } from '../../contract/management.ts'
 import type { Senders } from '../guard/senders.ts'
 
@@ -95,7 +96,7 @@ export class Visit implements Actor {
 
 /** Called before something is added. No client could use it, and the store would get a newer format. */
 export function requirePort({ broker, management }: VisitParts, protocol: string, usualPort: number): void {
-  if (broker.catalogue.isJoined || management.protocols().includes(protocol)) return
+  if (broker.catalogue.isJoined || management.protocols().some((each) => hasDataOf(each, protocol))) return
   throw new MqError(
     'invalidParameter',
     `${broker.settings.brokerName} does not serve ${protocol.toUpperCase()}: start it with --${protocol}-listen-port ${usualPort}`,
