@@ -32,7 +32,7 @@ export class SuiteKit {
   /**
    * @param folder has the folders `java` and `python`
    * @param withBroker starts a broker for the duration of a function
-   * @param Scene the class of what a check in this process gets
+   * @param Scene the class of what a check in this process gets. Default: it gets `{ broker }`
    */
   constructor({ folder, withBroker, Scene }) {
     this.#java = join(projectDir, folder, 'java')
@@ -45,7 +45,7 @@ export class SuiteKit {
   scenes(name, checks, options) {
     const names = () => Object.keys(checks)
     const runOne = async (check, broker, context) => {
-      const scene = new this.#Scene(check, broker)
+      const scene = this.#Scene ? new this.#Scene(check, broker) : { broker }
       const work = async () => {
         await scene.open?.()
         await checks[check](scene, context)
@@ -53,7 +53,7 @@ export class SuiteKit {
       try {
         await within(CHECK_MS_MAX, work(), () => 'the end of the check')
       } finally {
-        await scene.close()
+        await scene.close?.()
       }
     }
     const run = ({ dir, kind, checks: wanted, report }) => {

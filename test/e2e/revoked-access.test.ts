@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Driver, Refused } from '../gateways/drivers/driver.ts'
 import { drivers as all } from '../gateways/drivers/drivers.ts'
+import { PORTS } from '../gateways/sites.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { freePorts } from '../harness/free-ports.ts'
 import { ManagementClient } from '../harness/management-client.ts'
@@ -17,7 +18,7 @@ async function start(t: TestContext) {
   const ports = { amqpListenPort: '0', amqpManagementPort: '0', mqttListenPort: '0' }
   const { cluster, run } = await guardedCluster(t, { a: 1 }, ports)
   const settings: Record<string, string> = {}
-  for (const name of ['grpcServerPort', 'kafkaListenPort', 'amqpListenPort', 'mqttListenPort'])
+  for (const name of Object.keys(PORTS).filter((each) => each !== 'linePort'))
     settings[name] = String((await freePorts()).broker)
   await cluster.add('b', 1, settings)
   await run('topic create orders --broker b --queues 1')

@@ -15,6 +15,7 @@ export const PORTS = {
   amqpListenPort: '0',
   mqttListenPort: '0',
   openwireListenPort: '0',
+  stompListenPort: '0',
   linePort: '0',
 }
 

@@ -5,6 +5,7 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { ConsumerGroupHeartbeat } from '#ternmq/gateways/kafka/consumer-groups/consumer-api.ts'
 import { ShareGroupHeartbeat } from '#ternmq/gateways/kafka/share/member-calls.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
+import { stomp } from '../gateways/drivers/stomp.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
 import { ManagementClient } from '../harness/management-client.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -24,6 +25,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'share-groups': 8,
   'consumer-protocol': 8,
   tiered: 9,
+  jms: 10,
 }
 
 /** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
@@ -61,6 +63,12 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
   tiered: async (broker) => {
     await broker.restart({ settings: { tieredStoreUrl: pathToFileURL(`${broker.dir}-bucket`).href } })
     await broker.restart({ settings: { tieredStoreUrl: undefined } })
+  },
+  jms: async (broker) => {
+    await broker.restart({ settings: { stompListenPort: broker.ports.spare } })
+    const client = await stomp.connect(`${broker.host}:${broker.ports.spare}`)
+    await client.send('work', 'first').finally(() => client.close())
+    await broker.restart({ settings: { stompListenPort: undefined } })
   },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>

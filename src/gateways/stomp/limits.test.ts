@@ -150,6 +150,21 @@ describe('a STOMP connection', () => {
       }
     })
 
+  it('waits for memory with large frames, and for a consumer that does not read', async (t) => {
+    const stomp = await TestStomp.open(t, { memoryBytesMax: 16 * 2 ** 20 })
+    const [slow, half] = [await stomp.subscriber(Q), 'x'.repeat(100_000)]
+    const senders = []
+    for (let count = 0; count < 8; count++) senders.push(await stomp.connect())
+    slow.connection.pause()
+    for (const part of [`SEND\ndestination:q\nreceipt:r\n\n${half}`, `${half}\0`]) {
+      for (const { connection } of senders) connection.write(Buffer.from(part))
+      await stomp.clock.advance(100)
+    }
+    for (const sender of senders) await stomp.expect(sender, 'RECEIPT r')
+    slow.connection.resume()
+    await stomp.expect(slow, ...senders.map(() => half + half))
+  })
+
   it('creates no queue or subscription beyond jmsQueuesMax', async (t) => {
     const stomp = await TestStomp.open(t, { stomp: { jmsQueuesMax: 1 } })
     await stomp.subscriber(Q)

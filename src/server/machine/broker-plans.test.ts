@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { endpointText } from '../../base/written/address.ts'
+import { otherListeners } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'
 import { type BrokerPlan, brokerPlans } from './broker-plans.ts'
 import { givenMembers, type Layout } from './given-members.ts'
@@ -52,6 +53,26 @@ it('gives the further ports of a protocol to the members of the first shard, als
   assert.deepEqual(
     plans.map(({ settings }) => `${settings.mqttListenPort} ${settings.mqttTlsListenPort}`),
     ['-1 8883', '-1 8884', '-1 -1', '-1 -1'],
+  )
+})
+
+it('keeps the usual ports of all protocols apart with nine members or shards', () => {
+  const usual = otherListeners.flatMap(({ portSetting, usual }) =>
+    usual ? [[portSetting, String(usual.port)] as const] : [],
+  )
+  const config = configOf({ ...Object.fromEntries(usual), advertisedStompAddress: 'host:21613' })
+  const plansWith = (shards: number, replicas: number) =>
+    plansOf(config, { shards, replicas }).map(({ settings }) => settings)
+  for (const plans of [plansWith(1, 9), plansWith(3, 3), plansWith(9, 1)]) {
+    const ports = plans.flatMap((each) =>
+      Object.entries(each).flatMap(([name, port]) => (name.endsWith('Port') && Number(port) > 0 ? port : [])),
+    )
+    assert.deepEqual([...new Set(ports)], ports)
+  }
+  const { advertisedStompAddress, openwireListenPort, stompListenPort } = plansWith(1, 9)[8] ?? {}
+  assert.deepEqual(
+    [openwireListenPort, stompListenPort, advertisedStompAddress],
+    ['61624', '61605', 'host:21605'],
   )
 })
 

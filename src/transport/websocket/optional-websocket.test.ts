@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { frameOf, Opcode } from './frames.ts'
 import { OptionalWebSocket } from './optional-websocket.ts'
 import { isAllowedOrigin } from './origins.ts'
 
@@ -11,7 +12,7 @@ const request = (more = ''): string =>
 const HELLO = '37fa213d7f9f4d5158'
 const hex = (digits: string): string => Buffer.from(digits, 'hex').toString('latin1')
 
-function open(acceptsText = false) {
+function open(acceptsText = false, writesFrames = false) {
   const end = { host: '127.0.0.1', port: 1 }
   const seen = { data: '', written: [] as string[], isEnded: false }
   const inner = {
@@ -22,7 +23,13 @@ function open(acceptsText = false) {
       seen.written.push(bytes.toString('latin1')) > 0 && !inner.bufferedBytes,
   }
   const socket = new OptionalWebSocket(inner, {
-    ...{ acceptsText, subprotocols: ['chat'], originsSetting: 'chatOrigins', origins: () => '' },
+    ...{
+      acceptsText,
+      writesFrames,
+      subprotocols: ['chat'],
+      originsSetting: 'chatOrigins',
+      origins: () => '',
+    },
     log: { debug: nothing, info: nothing, warn: nothing, error: nothing },
   })
   const data = (chunk: Buffer): void => {
@@ -62,6 +69,22 @@ describe('OptionalWebSocket', () => {
     const { seen, send } = open()
     send(request() + hex(`82ff0000000080000000${HELLO}`))
     assert.equal(seen.data, 'Hello')
+  })
+
+  it('puts no control frame into a frame that the protocol writes in parts', () => {
+    for (const bytes of [20, 126, 65_536])
+      for (let cut = 1; cut < 12; cut++) {
+        const { seen, send, socket } = open(true, true)
+        const frame = frameOf(Opcode.TEXT, bytes, Buffer.alloc(bytes, 'x'))
+        const text = frame.toString('latin1')
+        send(request())
+        socket.write(frame.subarray(0, cut))
+        send(hex(`8985${HELLO}`))
+        socket.write(frame.subarray(cut))
+        socket.write(frame.subarray(0, cut))
+        socket.end()
+        assert.equal(seen.written.slice(1).join(''), `${text}\x8a\x05Hello${text.slice(0, cut)}`)
+      }
   })
 
   it('writes the shortest form of each length', () => {

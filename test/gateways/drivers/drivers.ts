@@ -6,6 +6,7 @@ import { line } from './line.ts'
 import { mqtt } from './mqtt.ts'
 import { openwire } from './openwire.ts'
 import { rocketmq } from './rocketmq.ts'
+import { stomp } from './stomp.ts'
 
 /** A new protocol adds its driver here. */
-export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, mqtt, openwire, line]
+export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, mqtt, openwire, stomp, line]

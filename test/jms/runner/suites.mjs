@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { SuiteKit } from '../../client-kit/suite-kit.mjs'
 import { matrixSuite } from '../matrix/suite.mjs'
+import { chromiumChecks } from '../stomp/chromium.mjs'
 import { FOLDER, withBroker } from './brokers.mjs'
 
 const kit = new SuiteKit({ folder: 'test/jms', withBroker })
@@ -14,6 +15,8 @@ export function suitesWith(kills) {
     kit.java('qpid', 'QpidChecks', { also }),
     kit.java('mixed', 'MixedChecks'),
     matrixSuite,
+    kit.java('relay', 'RelayChecks'),
+    { ...kit.scenes('chromium', chromiumChecks), isTernmqOnly: true },
     kit.java('kills', 'KillChecks', killing),
     { ...kit.java('leaders', 'KillChecks', { ...killing, shape: 'raft' }), isTernmqOnly: true },
   ]
