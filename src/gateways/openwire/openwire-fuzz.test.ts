@@ -14,7 +14,7 @@ import {
 } from './codec/commands.ts'
 import { toModified } from './codec/modified-utf8.ts'
 import { encodeMap, encodeStream } from './codec/primitives.ts'
-import { MESSAGE_TYPES } from './codec/types.ts'
+import { MESSAGE_TYPES } from './codec/type-codes.ts'
 import { decodeBody, encodeBody } from './format/bodies.ts'
 import { IN_TRANSACTION, type TestOpenWireClient } from './test-kit/test-client.ts'
 import { TestOpenWire } from './test-kit/test-openwire.ts'

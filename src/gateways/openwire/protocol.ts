@@ -12,7 +12,7 @@ const settings = {
   openwireListenPort: integer(
     -1,
     { min: -1, max: 65_535 },
-    "port for ActiveMQ's clients, usually 61616. 0: any free port. -1: none",
+    'port for OpenWire clients, usually 61616. 0: any free port. -1: none',
   ),
   ...jmsSettings,
 }

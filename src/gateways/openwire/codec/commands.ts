@@ -16,7 +16,7 @@ import {
   string,
   throwable,
 } from './shape.ts'
-import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from './types.ts'
+import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from './type-codes.ts'
 
 /** `ActiveMQ` in ASCII. */
 export const MAGIC = 0x4163_7469_7665_4d51n

@@ -1,11 +1,11 @@
 import { byteAt, int32At } from '../../../protocol/bytes/big-endian.ts'
 import { FrameSplitter } from '../../../protocol/bytes/frame-splitter.ts'
 import { malformed, Reader } from './reader.ts'
-import { isMessage } from './types.ts'
+import { isMessage } from './type-codes.ts'
 
 const LOGIN_BYTES_MAX = 16 * 1024
 /** Of all other commands, and of a message without its body. */
-export const COMMAND_BYTES_MAX: number = 128 * 1024
+const COMMAND_BYTES_MAX = 128 * 1024
 
 /**
  * Of a message that is too large, it returns only the start. So the send can be refused: after a lost connection, a

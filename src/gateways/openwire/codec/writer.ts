@@ -2,7 +2,7 @@ import { byteAt, putInt16, putInt32, putInt64 } from '../../../protocol/bytes/bi
 import { toModified } from './modified-utf8.ts'
 import { VERSION_MAX } from './reader.ts'
 
-export const SHORT_TEXT_BYTES_MAX = 0xffff
+const SHORT_TEXT_BYTES_MAX = 0xffff
 
 /** Up to this size, a loop is faster than a call into Node.js. */
 const LOOP_BYTES_MAX = 64

@@ -5,7 +5,7 @@ import type { Verdict } from '../../jms/model/requests.ts'
 import { ACKS } from '../codec/commands.ts'
 import { skipDestination } from '../codec/destinations.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
-import { ID_TYPES } from '../codec/types.ts'
+import { ID_TYPES } from '../codec/type-codes.ts'
 import type { ClientState } from './client-state.ts'
 import { readTransactionId } from './transactions.ts'
 

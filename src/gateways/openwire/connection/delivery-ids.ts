@@ -2,7 +2,7 @@ import type { Random } from '../../../base/host.ts'
 import { PRODUCER_ID } from '../codec/commands.ts'
 import type { Reader } from '../codec/reader.ts'
 import type { ValueOf } from '../codec/shape.ts'
-import { ID_TYPES, TEXT_VIEW_VERSION } from '../codec/types.ts'
+import { ID_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
 import { skipProducerId } from '../format/stored-head.ts'
 

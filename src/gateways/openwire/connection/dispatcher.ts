@@ -4,7 +4,7 @@ import { byteAt, putInt32 } from '../../../protocol/bytes/big-endian.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
 import { MESSAGE_DISPATCH } from '../codec/commands.ts'
 import { NO_BYTES, Reader } from '../codec/reader.ts'
-import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/types.ts'
+import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
 import { encodeBody } from '../format/bodies.ts'
 import {

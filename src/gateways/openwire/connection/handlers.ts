@@ -18,7 +18,7 @@ import {
 } from '../codec/commands.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
 import type { Shape, ValueOf } from '../codec/shape.ts'
-import { isMessage } from '../codec/types.ts'
+import { isMessage } from '../codec/type-codes.ts'
 import { acknowledge } from './acks.ts'
 import type { ClientState } from './client-state.ts'
 import { subscribe } from './subscribe.ts'

@@ -9,7 +9,7 @@ import type { Sending } from '../../jms/model/requests.ts'
 import { skipDestination } from '../codec/destinations.ts'
 import { encodeMap, Primitives, skipValue } from '../codec/primitives.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
-import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/types.ts'
+import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
 import {
   HAS_CONTENT_AT,

@@ -4,7 +4,7 @@ import { Refusal } from '../../jms/model/refusal.ts'
 import { STEPS, type TRANSACTION_INFO, XA_ID } from '../codec/commands.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
 import type { ValueOf } from '../codec/shape.ts'
-import { ID_TYPES } from '../codec/types.ts'
+import { ID_TYPES } from '../codec/type-codes.ts'
 import type { Token } from './replies.ts'
 
 /** Returns the number of a local transaction. */

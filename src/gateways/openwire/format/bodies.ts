@@ -5,7 +5,7 @@ import type { JmsBody } from '../../../protocol/jms/content.ts'
 import { fromModified, toModified } from '../codec/modified-utf8.ts'
 import { encodeMap, encodeStream, Primitives } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
-import { MESSAGE_TYPES } from '../codec/types.ts'
+import { MESSAGE_TYPES } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
 
 const INFLATED_BYTES_MAX = 16 * 1024 * 1024

@@ -9,7 +9,7 @@ import type { JmsHead } from '../../../protocol/jms/content.ts'
 import { readDestinations, skipDestination, writeDestinations } from '../codec/destinations.ts'
 import { encodeMap, Primitives } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
-import { ID_TYPES } from '../codec/types.ts'
+import { ID_TYPES } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
 
 export const OPENWIRE_FORMAT = 3

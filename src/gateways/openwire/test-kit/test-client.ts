@@ -25,7 +25,7 @@ import { encodeMap } from '../codec/primitives.ts'
 import { type Reader, VERSION_MAX } from '../codec/reader.ts'
 import { frameOf, type Shape, type ValueOf } from '../codec/shape.ts'
 import { Splitter } from '../codec/splitter.ts'
-import { MESSAGE_TYPES } from '../codec/types.ts'
+import { MESSAGE_TYPES } from '../codec/type-codes.ts'
 
 export type Given<Of> = Partial<ValueOf<Of>>
 
