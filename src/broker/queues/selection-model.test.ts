@@ -25,7 +25,7 @@ class Model {
   readonly #f = new QueuesFixture()
   readonly #random: SeededRandom
   readonly #items = new Map<string, Item>()
-  readonly #owners = new Map<number, Client>()
+  readonly #owners = new Map<number, Set<Client>>()
   #clients: Client[] = []
   #serial = 0
 
@@ -71,7 +71,10 @@ class Model {
   #due(client: Client): Item[] {
     return this.#ready.filter(
       ({ color, group }) =>
-        color & client.colors && (this.#exclusive ?? this.#owners.get(Math.abs(group)) ?? client) === client,
+        color & client.colors &&
+        (this.#exclusive ??
+          [...(this.#owners.get(Math.abs(group)) ?? [])].find(({ colors }) => color & colors) ??
+          client) === client,
     )
   }
 
@@ -147,14 +150,15 @@ class Model {
     assert.equal(delivery.returnCount, item.returns)
     assert.equal(delivery.isRedelivered, item.isRedelivered ?? delivery.isRedelivered)
     item.delivery = delivery
-    if (item.group < 0) this.#owners.delete(-item.group)
-    if (item.group > 0 && !this.#exclusive) this.#owners.set(item.group, client)
+    if (item.group < 0) this.#owners.get(-item.group)?.delete(client)
+    if (item.group > 0 && !this.#exclusive)
+      this.#owners.set(item.group, new Set(this.#owners.get(item.group)).add(client))
   }
 
   #cancel(client: Client): void {
     client.subscription?.cancel()
     this.#clients = this.#clients.filter((each) => each !== client)
-    for (const [bucket, owner] of this.#owners) if (owner === client) this.#owners.delete(bucket)
+    for (const owners of this.#owners.values()) owners.delete(client)
   }
 
   #awaitDry(client: Client): void {

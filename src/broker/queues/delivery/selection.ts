@@ -12,10 +12,12 @@ const SKIPS_PER_TURN = 256
 /** An id further ahead begins another series of reads. */
 const NEAR_IDS = 64
 
+const NO_OWNERS: readonly Receiver[] = []
+
 interface ListState {
   /** Only of consumers that have skipped a message. The others read the head of the list. */
   readonly scans: Map<Receiver, Scan>
-  /** By bucket: ids that were skipped because of its owner. Some may no longer be ready. */
+  /** By bucket: ids that were skipped because of an owner. Some may no longer be ready. */
   readonly parked: Map<number, IdBits>
 }
 
@@ -23,8 +25,8 @@ interface ListState {
 export class Selection {
   readonly #consumers: Consumers
   readonly #lists = new Map<QueueCursor, ListState>()
-  /** By bucket. */
-  readonly #owners = new Map<number, Receiver>()
+  /** By bucket, the oldest first. A consumer joins with a message that none of them accepts. */
+  readonly #owners = new Map<number, Receiver[]>()
   #skips = 0
   #lastId = 0
   #streak = 0
@@ -38,8 +40,9 @@ export class Selection {
     return (this.#lists.get(cursor)?.scans.get(consumer) ?? cursor).head
   }
 
-  ownerOf(group: number): Receiver | undefined {
-    return this.#owners.get(Math.abs(group))
+  ownerOf(group: number, message: QueueMessage): Receiver | undefined {
+    for (const owner of this.#ownersOf(Math.abs(group))) if (owner.accepts?.(message) ?? true) return owner
+    return undefined
   }
 
   /** How many messages to read ahead. Consumers at different depths would discard each other's long reads. */
@@ -49,24 +52,34 @@ export class Selection {
     return this.#streak
   }
 
-  /** Decides on the consumer's head, and moves past it. @returns whether the consumer gets it */
-  admits(cursor: QueueCursor, consumer: Receiver, message: QueueMessage, group: number): boolean {
+  /**
+   * Decides on the consumer's head, and moves past it.
+   * @param owner from `ownerOf`
+   * @returns whether the consumer gets it
+   */
+  admits(
+    cursor: QueueCursor,
+    consumer: Receiver,
+    message: QueueMessage,
+    group: number,
+    owner: Receiver | undefined,
+  ): boolean {
     const { id } = message
     const bucket = Math.abs(group)
-    const isOpen = this.#isOpen(bucket, consumer)
-    const isAdmitted = isOpen && (consumer.accepts?.(message) ?? true)
-    if (!isOpen) this.#park(cursor, bucket, id)
+    const isWanted = owner === consumer || (consumer.accepts?.(message) ?? true)
+    const isAdmitted = isWanted && (owner ?? consumer) === consumer
+    if (isWanted && !isAdmitted) this.#park(cursor, bucket, id)
     if (!isAdmitted) this.#skip(cursor, consumer, id)
     else if (group !== 0) {
       this.#lists.get(cursor)?.parked.get(bucket)?.delete(id)
-      if (group > 0) this.#owners.set(bucket, consumer)
-      else this.#free(bucket)
+      if (group < 0) this.#free(bucket, consumer)
+      else if (!owner) this.#owners.set(bucket, [...this.#ownersOf(bucket), consumer])
     }
     this.pass(cursor, consumer, id)
     return isAdmitted
   }
 
-  /** Moves past the consumer's head. A parked id leads to the next one, until another consumer owns the bucket. */
+  /** Moves past the consumer's head. A parked id leads to the next one, until another consumer owns all of the bucket. */
   pass(cursor: QueueCursor, consumer: Receiver, id: number): void {
     const list = this.#lists.get(cursor)
     const scan = list?.scans.get(consumer)
@@ -89,12 +102,20 @@ export class Selection {
   /** Called when a consumer has come or left. */
   changed(consumer: Receiver): void {
     for (const { scans } of this.#lists.values()) scans.delete(consumer)
-    for (const [bucket, owner] of this.#owners)
-      if (owner === consumer || !this.#consumers.grouper) this.#free(bucket)
+    for (const [bucket, owners] of this.#owners)
+      for (const owner of owners)
+        if (owner === consumer || !this.#consumers.grouper) this.#free(bucket, owner)
   }
 
+  #ownersOf(bucket: number): readonly Receiver[] {
+    return this.#owners.get(bucket) ?? NO_OWNERS
+  }
+
+  /** Whether the owners before the consumer may leave a message to it. */
   #isOpen(bucket: number, consumer: Receiver): boolean {
-    return bucket === 0 || (this.#owners.get(bucket) ?? consumer) === consumer
+    for (const owner of this.#ownersOf(bucket))
+      if (owner === consumer || !owner.accepts) return owner === consumer
+    return true
   }
 
   #skip(cursor: QueueCursor, consumer: Receiver, id: number): void {
@@ -113,8 +134,11 @@ export class Selection {
     for (let left = 2; left > 0 && !cursor.isReady(ids.nextFrom(0)); left--) ids.delete(ids.nextFrom(0))
   }
 
-  #free(bucket: number): void {
-    if (!this.#owners.delete(bucket)) return
+  #free(bucket: number, owner: Receiver): void {
+    const owners = this.#ownersOf(bucket)
+    if (!owners.includes(owner)) return
+    if (owners.length === 1) this.#owners.delete(bucket)
+    else this.#owners.set(bucket, owners.toSpliced(owners.indexOf(owner), 1))
     for (const { parked, scans } of this.#lists.values()) {
       const id = parked.get(bucket)?.nextFrom(0) ?? NO_ID
       if (id === NO_ID) continue
