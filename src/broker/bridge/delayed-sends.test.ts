@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { MqError } from '../../base/errors.ts'
 import { OPERATOR } from '../exchanges/model/clients.ts'
 import { NO_LOCAL_ARGUMENT } from '../exchanges/model/jms-format.ts'
 import { ROUTED } from '../exchanges/model/outcome.ts'
-import { testMessage } from '../exchanges/test-kit/test-hosts.ts'
+import { TEST_FORMAT, testMessage } from '../exchanges/test-kit/test-hosts.ts'
 import { JournalWriter } from '../queues/journal/journal-writer.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
 import { textOf } from '../test-kit/test-queues.ts'
@@ -56,6 +57,18 @@ describe('a delayed send', () => {
     commit(test, delayed('short', { ttlMs: 1000 }), delayed('long', { ttlMs: 2000 }))
     await test.pass(1600)
     assert.deepEqual([got, await test.bodies('dead')], [['long 5'], ['short']])
+  })
+
+  it('does not wait for an earlier one whose dead letter fails', async (t) => {
+    const test = new TestBridge(t)
+    test.queue('q', { 'x-dead-letter-exchange': 'amq.fanout' })
+    test.queue('other')
+    t.mock.method(TEST_FORMAT, 'headAfter', () => {
+      throw new MqError('messageIllegal', 'too large')
+    })
+    commit(test, delayed('a', { ttlMs: 1 }), delayed('b', { key: 'other' }))
+    await test.pass(1600)
+    assert.deepEqual(await test.bodies('other'), ['b'])
   })
 
   it('reaches a topic only with the permission that was checked at the send', async (t) => {

@@ -11,6 +11,7 @@ import { MESSAGES_QUEUE_ID } from './journal/queue-topic.ts'
 import type { Queue, QueueShape } from './model/queue.ts'
 import type { QueueStatus } from './model/queue-counts.ts'
 import type { QueueMessage } from './model/queue-message.ts'
+import type { DeathReason } from './model/queue-rules.ts'
 import type { Receiver, Subscription, Taker } from './model/receiver.ts'
 import type { SyncNeed } from './model/sync-need.ts'
 import type { Publication, Publisher } from './publisher.ts'
@@ -103,6 +104,11 @@ export class QueueEngine extends EngineLifecycle {
   /** For messages that leave another queue. Like dead letters, they may use the spare space of a full disk. */
   moving<Result>(append: () => Result): Result {
     return this.#publisher.moving(append)
+  }
+
+  /** For a message that dies before it is in the queue. @returns false if the queue must hold it */
+  deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean {
+    return this.#publisher.deadLetter(queue, message, reason)
   }
 
   /** Call this before the first of several appends that belong together. @throws as `publish` */

@@ -1,4 +1,3 @@
-import { routeDeadLetter } from '../../exchanges/dead-letters.ts'
 import { OPERATOR } from '../../exchanges/model/clients.ts'
 import { ROUTED } from '../../exchanges/model/outcome.ts'
 import type { VirtualHost } from '../../exchanges/virtual-host.ts'
@@ -46,7 +45,7 @@ export class DelayedSends {
       return hosts.replies.route(host.name, message) ? ROUTED : host.publisher.store(route, OPERATOR)
     // in a queue, a waiting consumer would still get it
     engine.moving(() => {
-      const holders = route.queues.filter((queue) => !routeDeadLetter(host, queue, message, 'expired'))
+      const holders = route.queues.filter((queue) => !engine.deadLetter(queue, message, 'expired'))
       if (holders.length > 0) engine.publish(message, holders)
     })
     return ROUTED
