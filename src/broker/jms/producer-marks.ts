@@ -5,16 +5,25 @@ const DEFINITION_KIND = 40
 
 /** Only producers that were never closed pile up. */
 const PRODUCERS_MAX = 100_000
+const RECENT_MAX = PRODUCERS_MAX / 10
 
 /** The last sequence number of each producer that repeats sends after a failover. It is in the entry of its message. */
 export class ProducerMarks {
   readonly #stored: DefinedMap<number>
   /** Changes of the open entry. */
   readonly #changed = new Map<string, number>()
+  /** Producers near the end of the stored order. To move one at each send would double its writes. */
+  readonly #recent = new Set<string>()
 
   constructor(engine: QueueEngine) {
     this.#stored = new DefinedMap(engine, DEFINITION_KIND)
-    engine.listen({ sealing: () => this.#write(), reset: () => this.#changed.clear() })
+    engine.listen({
+      sealing: () => this.#write(),
+      reset: () => {
+        this.#changed.clear()
+        this.#recent.clear()
+      },
+    })
   }
 
   covers(producer: string, sequence: number): boolean {
@@ -34,7 +43,12 @@ export class ProducerMarks {
   #write(): void {
     if (this.#changed.size === 0) return
     const stored = this.#stored
-    for (const [producer, sequence] of this.#changed) stored.set(producer, sequence)
+    for (const [producer, sequence] of this.#changed) {
+      if (this.#recent.size >= RECENT_MAX) this.#recent.clear()
+      if (!this.#recent.has(producer)) stored.delete(producer)
+      this.#recent.add(producer)
+      stored.set(producer, sequence)
+    }
     for (const oldest of stored.all.size > PRODUCERS_MAX ? stored.all.keys() : []) {
       if (stored.all.size <= PRODUCERS_MAX) break
       if (!this.#changed.has(oldest)) stored.delete(oldest)
