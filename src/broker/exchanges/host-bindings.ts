@@ -1,12 +1,13 @@
+import { isTempTopicKey } from '../../protocol/jms/destination.ts'
 import { type HostExchanges, refuseDefault } from './host-exchanges.ts'
 import type { HostQueues } from './host-queues.ts'
 import type { HostState } from './host-state.ts'
 import type { BindingRow } from './model/change.ts'
 import type { Actor } from './model/clients.ts'
 import type { Binding, DestinationKind } from './model/definitions.ts'
-import { bindingOf, type Link } from './routing/binding-graph.ts'
+import { bindingOf, type Link, rowOf } from './routing/binding-graph.ts'
 import { routingOf } from './routing/exchange-types.ts'
-import { checkFilter } from './routing/link-filter.ts'
+import { checkFilter, FILTER_ARGUMENTS } from './routing/link-filter.ts'
 import { checkName, storedText } from './rules/value-checks.ts'
 
 /** The bindings of a virtual host, without the implicit ones of the default exchange. */
@@ -50,10 +51,17 @@ export class HostBindings {
     else this.#exchanges.get(binding.destination)
     routingOf(source).checkBinding?.(binding)
     if (this.#state.graph.find(row)) return false
-    checkFilter(binding.arguments)
-    this.#state.parts.extension()?.checkBinding(this.#state.name, binding, actor)
+    this.#admit(binding, actor)
+    if (FILTER_ARGUMENTS.some((name) => name in binding.arguments)) this.#state.parts.useJms()
     this.#state.record(['+binding', row])
     return true
+  }
+
+  /** Throws what `add` would throw for a new destination. */
+  check(binding: Binding, actor: Actor): void {
+    checkedRow(binding)
+    routingOf(this.#exchanges.get(binding.source)).checkBinding?.(binding)
+    this.#admit(binding, actor)
   }
 
   /** @returns whether it existed */
@@ -68,10 +76,20 @@ export class HostBindings {
   }
 
   queueDeleted(name: string): void {
+    // another connection may create a temporary topic of the same name
+    for (const link of isTempTopicKey(name) ? [...this.#state.graph.withKey('amq.direct', name)] : [])
+      this.#state.record(['-binding', rowOf(link)])
     const sources = this.#state.graph.sourcesOf('queue', name)
     if (sources.length === 0) return
     this.#state.record(['-queue', name])
     this.#exchanges.unbound(sources)
+  }
+
+  #admit(binding: Binding, actor: Actor): void {
+    // the queue of a temporary topic is exclusive to its connection
+    if (binding.source === 'amq.direct' && isTempTopicKey(binding.key)) this.#queues.get(binding.key, actor)
+    checkFilter(binding.arguments)
+    this.#state.parts.extension()?.checkBinding(this.#state.name, binding, actor)
   }
 }
 

@@ -1,12 +1,43 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { OPERATOR } from './model/clients.ts'
+import { SELECTOR_ARGUMENT } from './model/jms-format.ts'
 import { NEEDS_SYNC, REFUSED, ROUTED } from './model/outcome.ts'
 import type { Table } from './model/table.ts'
 import { hashOf } from './routing/text-hash.ts'
+import { storedText } from './rules/value-checks.ts'
 import { TestHosts, testMessage } from './test-kit/test-hosts.ts'
 
 describe('HostPublisher', () => {
+  it('takes the further keys of a reply to a temporary topic as names of queues', (t) => {
+    const test = new TestHosts(t)
+    const { name } = test.queue('jms.temp-topic.t')
+    test.queue('cc')
+    test.bind('amq.direct', test.queue('reader').name, name)
+    test.bind('amq.direct', test.queue('private').name, 'cc')
+    for (const keys of [
+      [name, 'cc', 'reader'],
+      ['cc', name],
+    ])
+      assert.deepEqual(test.reached('', keys), ['cc', 'reader'])
+    test.host.queues.delete(name, OPERATOR)
+    assert.deepEqual(test.reached('', [test.queue(name).name]), [])
+  })
+
+  it('ignores an invalid filter of an older release, and uses the feature jms for a new one', async (t) => {
+    const test = new TestHosts(t)
+    const usesJms = () => test.fixture.broker.store.features.state.used.includes('jms')
+    test.queue('q')
+    test.host.state.record([
+      '+binding',
+      ['amq.direct', 'queue', 'q', 'k', storedText({ [SELECTOR_ARGUMENT]: 'a =' })],
+    ])
+    await test.restart()
+    assert.deepEqual([test.reached('amq.direct', ['k']), usesJms()], [['q'], false])
+    test.bind('amq.direct', 'q', 'k', { [SELECTOR_ARGUMENT]: 'a = 1' })
+    assert.ok(usesJms())
+  })
+
   it('reports the outcome, also of a transaction', (t) => {
     const test = new TestHosts(t)
     test.queue('plain')

@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
 import type { HostExchanges } from './host-exchanges.ts'
@@ -9,6 +10,9 @@ import { recordBytesMax } from './model/host-extension.ts'
 import { DEFAULT_FORMAT } from './model/message-format.ts'
 import { REFUSED } from './model/outcome.ts'
 import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
+
+/** The engine stores a transaction at once, and takes this much and one more message. */
+export const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024
 
 /** Routes and stores messages. The results have the bits of `model/outcome.ts`. The engine's errors pass. */
 export class HostPublisher {
@@ -35,6 +39,11 @@ export class HostPublisher {
 
   publish(message: QueueMessage, actor: Actor): number {
     return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher')
+  }
+
+  /** Like `publish`, but if one queue is full, no destination gets the message. */
+  publishWhole(message: QueueMessage, actor: Actor): number {
+    return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher', undefined, true)
   }
 
   /**
@@ -65,7 +74,7 @@ export class HostPublisher {
     this.#state.checkExists()
     for (const route of routes) route.dropDeleted()
     const extended = routes.filter((route) => route.needsExtension)
-    for (const route of extended) this.#checked(route, actor).forgetDecoded()
+    const bytesMax = this.#checkAll(routes, actor)
     const queued = routes.filter((route) => route.queues.length > 0)
     const store = (): boolean => {
       for (const route of extended) {
@@ -80,7 +89,6 @@ export class HostPublisher {
       }
       return isTaken
     }
-    const bytesMax = routes.reduce((most, { message }) => Math.max(most, recordBytesMax(message)), 0)
     const isTaken = extended.length > 0 ? engine.together(bytesMax, store) : store()
     return routes.map(({ outcome }) => (isTaken ? outcome : outcome | REFUSED))
   }
@@ -119,6 +127,36 @@ export class HostPublisher {
     return isTaken ? route.outcome : route.outcome | REFUSED
   }
 
+  /** A gateway limits the bytes that it has received, but the extension stores inflated bodies. @returns those of the largest record */
+  #checkAll(routes: readonly RouteFinder[], actor: Actor): number {
+    let [bytes, bytesMax, isInflated] = [0, 0, false]
+    for (const route of routes) {
+      if (isInflated && bytes > TRANSACTION_BYTES_MAX)
+        throw new MqError(
+          'messageIllegal',
+          `without compression, the transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`,
+        )
+      const { isDelayed, message, needsExtension } = this.#checked(route, actor)
+      const stored = needsExtension && !isDelayed ? route.plain : message
+      isInflated ||= stored.bodyBytes > message.bodyBytes
+      bytes += Math.max(stored.bodyBytes, message.bodyBytes)
+      bytesMax = Math.max(bytesMax, recordBytesMax(stored), recordBytesMax(message))
+      route.forgetDecoded()
+    }
+    return bytesMax
+  }
+
+  #storeWhole(route: RouteFinder): number {
+    const { engine } = this.#state.parts
+    const { message, queues } = route
+    if (queues.length > 1 || route.needsExtension)
+      // the full queue alone gets the attempt, to count it and to apply its overflow rule
+      for (const queue of queues)
+        if (engine.refuses(queue, message) && !engine.publish(message, [queue]))
+          return route.outcome | REFUSED
+    return this.storeChecked(route)
+  }
+
   #checked(route: RouteFinder, actor: Actor): RouteFinder {
     if (route.needsExtension) this.#state.parts.extension()?.check(route, actor)
     return route
@@ -130,10 +168,12 @@ export class HostPublisher {
     actor: Actor,
     sender: Sender,
     accepts?: BindingFilter,
+    isWhole = false,
   ): number {
     const finder = this.#idleFinders.pop() ?? new RouteFinder(this.#state)
     try {
-      return this.store(finder.find(exchange, message, sender, accepts), actor)
+      this.#checked(finder.find(exchange, message, sender, accepts), actor)
+      return isWhole ? this.#storeWhole(finder) : this.storeChecked(finder)
     } finally {
       finder.clear()
       this.#idleFinders.push(finder)

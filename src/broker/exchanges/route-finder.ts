@@ -78,22 +78,19 @@ export class RouteFinder implements Route, Walk {
 
   /** @param accepts see `HostPublisher.forward` */
   find(exchange: ExchangeDefinition, message: QueueMessage, sender: Sender, accepts?: BindingFilter): this {
-    // AMQP 0-9-1 clients send all replies to the default exchange
-    const isRedirected = exchange.name === '' && isTempTopicKey(message.key)
-    const first = (isRedirected && this.#state.exchanges.get('amq.direct')) || exchange
     this.message = message
     this.hasPublisher = sender === 'publisher'
     this.wasPermitted = sender === 'permitted'
     this.isDelayed = this.hasPublisher && message.delayMs > 0
-    if (first.name !== '') {
+    if (exchange.name !== '') {
       this.#visit = ++RouteFinder.#visits
-      this.#first = first
+      this.#first = exchange
       this.#accepts = accepts
-      this.#pass(first, sender !== 'extension')
+      this.#pass(exchange, sender !== 'extension')
       this.#accepts = undefined
       for (let next = this.#pending.pop(); next; next = this.#pending.pop()) this.#pass(next, true)
-    } else if (message.moreKeys.length === 0) this.#addQueue(message.key)
-    else for (const name of new Set(message.moreKeys).add(message.key)) this.#addQueue(name)
+    } else if (message.moreKeys.length === 0 && !isTempTopicKey(message.key)) this.#addQueue(message.key)
+    else this.#addNamed(new Set(message.moreKeys).add(message.key))
     if (this.isDelayed) {
       empty(this.queues)
       this.outcome |= ROUTED
@@ -141,6 +138,16 @@ export class RouteFinder implements Route, Walk {
     this.message = NO_MESSAGE
     this.outcome = 0
     this.forgetDecoded()
+  }
+
+  /** AMQP 0-9-1 clients send all replies to the default exchange, also those for a temporary topic. */
+  #addNamed(names: Set<string>): void {
+    for (const name of names) {
+      if (!isTempTopicKey(name)) this.#addQueue(name)
+      else
+        for (const { destination, filter } of this.#state.graph.withKey('amq.direct', name))
+          if (destination.kind === 'queue' && filter?.(this) !== false) names.add(destination.name)
+    }
   }
 
   #pass(exchange: ExchangeDefinition, mayClaim: boolean): void {

@@ -100,6 +100,19 @@ describe('a JMS message in the default format', () => {
     assert.deepEqual([seen.correlationId, [...seen.properties.keys()][0]], [undefined, 'n0'])
   })
 
+  it('counts with its inflated body in a transaction for a topic', async (t) => {
+    const { test } = open(t)
+    const { publisher } = test.host
+    const bytes = Buffer.alloc(2 ** 15)
+    test.fixture.topic('orders', 1)
+    t.mock.method(FORMAT, 'bodyOf', () => ({ kind: 'text', bytes }))
+    const routes = Array.from({ length: 514 }, () => publisher.route(jmsMessage('amq.topic', 'orders', 'a')))
+    assert.throws(() => publisher.storeAll(routes, OPERATOR), /without compression/)
+    publisher.storeAll(routes.slice(-1), OPERATOR)
+    await test.pass(10)
+    assert.equal((await test.fixture.bodies('orders')).length, 1)
+  })
+
   it('has a map as JSON', () => {
     const entries = mapOf({
       a: [2n ** 62n, Number.NaN, Buffer.of(255), new Sized('float', Math.fround(0.1)), new Sized('char', 65)],

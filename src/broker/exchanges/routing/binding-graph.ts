@@ -75,6 +75,10 @@ export class BindingGraph {
     for (const links of this.#sources.get(name)?.byKey.values() ?? []) yield* itemsOf(links)
   }
 
+  withKey(source: string, key: string): Iterable<Link> {
+    return itemsOf(this.#sources.get(source)?.byKey.get(key))
+  }
+
   to(kind: DestinationKind, name: string): Iterable<Link> {
     return itemsOf(this.#destinations[kind].get(name)?.links)
   }
