@@ -21,7 +21,7 @@ export class HeldMessages {
     const delivery = this.#all.get(tag)
     if (!delivery) return false
     this.#all.delete(tag)
-    if (transaction) transaction.settlements.push({ holder: this, tag, delivery, verdict })
+    if (transaction) transaction.addSettlement({ holder: this, tag, delivery, verdict })
     else settle(delivery, verdict)
     return true
   }

@@ -41,6 +41,8 @@ export class JmsConsumer implements ReaderOwner {
   readonly #sink: Sink
   readonly #topics: readonly Destination[]
   #stopWatching: (() => void) | undefined
+  /** Tells the last `whenDry` that a queue has nothing more. */
+  #dried: ((queue: Queue) => void) | undefined
 
   constructor(session: ConsumerOwner, order: ConsumerOrder, sink: Sink) {
     this.session = session
@@ -76,12 +78,14 @@ export class JmsConsumer implements ReaderOwner {
    * It may not happen while the sink has no credit. A later call replaces this one.
    */
   whenDry(callback: () => void): void {
-    let left = this.readers.size + 1
-    const dried = (): void => {
-      if (--left === 0 && this.session.consumers.has(this)) callback()
+    const left = new Set<Queue | 'turn'>(this.readers.keys()).add('turn')
+    const dried = (awaited: Queue | 'turn'): void => {
+      const isLast = left.delete(awaited) && left.size === 0
+      if (isLast && this.#dried === dried && this.session.consumers.has(this)) callback()
     }
-    for (const { subscription } of this.readers.values()) subscription.whenDry?.(dried)
-    this.session.parts.turn.addWork(dried)
+    this.#dried = dried
+    for (const { queue, subscription } of this.readers.values()) subscription.whenDry?.(() => dried(queue))
+    this.session.parts.turn.addWork(() => dried('turn'))
   }
 
   /** @param lastSeen see `HeldMessages.close`. Default: the application may have seen all */
@@ -118,8 +122,8 @@ export class JmsConsumer implements ReaderOwner {
 
   lost(reader: QueueReader): void {
     this.#remove(reader)
-    if (!this.#stopWatching)
-      this.#end(new Refusal('destination', `the queue ${reader.queue.name} is deleted`))
+    if (this.#stopWatching) this.session.parts.turn.addWork(() => this.#dried?.(reader.queue))
+    else this.#end(new Refusal('destination', `the queue ${reader.queue.name} is deleted`))
   }
 
   get #ownBytes(): number {

@@ -69,7 +69,7 @@ export class Sender {
   #store(sending: Sending): number {
     if (this.#isRepeated(sending)) return this.#needsOf(sending)
     const message = this.#addressed(sending.message, sending.destinations[0] as Destination)
-    const outcome = this.#session.host.publisher.publish(message, this.#session)
+    const outcome = this.#session.host.publisher.publishWhole(message, this.#session)
     if (outcome & REFUSED) throw fullQueue(message)
     this.#replyDirectly(message)
     this.#mark(sending)

@@ -79,7 +79,10 @@ export class Subscriptions {
         `the subscription ${named.name} exists, and is ${named.isShared ? 'not ' : ''}shared`,
       )
     if (!named.isShared) this.#refuseActive(queue, named.name)
-    return summaryOf(this.#bindingsTo(queue)) === summaryOf(bindings) ? queue : void this.delete(named)
+    if (summaryOf(this.#bindingsTo(queue)) === summaryOf(bindings)) return queue
+    for (const binding of bindings) this.#session.host.bindings.check(binding, this.#session)
+    this.delete(named)
+    return undefined
   }
 
   /** Any user can state any client id, so only the permission for its topics protects a subscription. */

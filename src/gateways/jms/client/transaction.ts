@@ -1,10 +1,12 @@
+import { TRANSACTION_BYTES_MAX } from '../../../broker/exchanges/host-publisher.ts'
 import type { Delivery } from '../../../broker/queues/model/receiver.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { Sending, Verdict } from '../model/requests.ts'
 
-/** The engine stores a transaction at once, and takes this much and one more message. */
-const BYTES_MAX = 16 * 1024 * 1024
+const SETTLEMENTS_MAX = 1_000_000
+/** An estimate, with the delivery. */
+const SETTLEMENT_BYTES = 128
 /** An estimate of the objects of a transaction, or of one of its messages. */
 const ITEM_BYTES = 256
 
@@ -24,20 +26,37 @@ export class Transaction {
   failure: Refusal | undefined
   /** Whether a rollback leaves the messages with their consumers, instead of delivering them again. */
   readonly #keepsDelivered: boolean
-  readonly #peer: PeerConnection
+  readonly #peer: Pick<PeerConnection, 'countMemory'>
   #bytes = 0
 
-  constructor(peer: PeerConnection, keepsDelivered: boolean) {
+  constructor(peer: Pick<PeerConnection, 'countMemory'>, keepsDelivered: boolean) {
     this.#peer = peer
     this.#keepsDelivered = keepsDelivered
     this.#count(ITEM_BYTES)
   }
 
   add(sending: Sending): void {
-    if (this.#bytes > BYTES_MAX)
-      throw new Refusal('resource', `the transaction is larger than ${BYTES_MAX} bytes; commit more often`)
+    if (this.#bytes - this.settlements.length * SETTLEMENT_BYTES > TRANSACTION_BYTES_MAX)
+      throw new Refusal(
+        'resource',
+        `the transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`,
+      )
     this.sendings.push(copyOf(sending))
     this.#count((ITEM_BYTES + sending.message.wholeBytes) * sending.destinations.length)
+  }
+
+  /** Above the limit, the message returns to its holder, and the commit will fail. */
+  addSettlement(settlement: Settlement): void {
+    if (this.settlements.length >= SETTLEMENTS_MAX) {
+      settlement.holder.takeBack(settlement.tag, settlement.delivery)
+      this.failure ??= new Refusal(
+        'resource',
+        `the transaction has more than ${SETTLEMENTS_MAX} acknowledgements; commit more often`,
+      )
+      throw this.failure
+    }
+    this.settlements.push(settlement)
+    this.#count(SETTLEMENT_BYTES)
   }
 
   end(isCommitted: boolean): void {
