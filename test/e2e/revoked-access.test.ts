@@ -34,7 +34,9 @@ async function start(t: TestContext) {
   const { listeners } = cluster.leader('b').system ?? assert.fail()
   // the Kafka port is not ready while `b` leaves the first place in the Kafka cluster to the keeper
   await until(() => listeners?.port('kafka').gateway?.holdReason === undefined)
-  const addresses = new Map(drivers.map((driver) => [driver, listeners?.port(driver.protocol).address]))
+  const addresses = new Map(
+    drivers.map((driver) => [driver, listeners?.port(driver.port ?? driver.protocol).address]),
+  )
   const connect = (driver: Driver, user: string) =>
     driver.connect(addresses.get(driver) ?? '', { accessKey: user, secretKey: user })
   const revoke = async (): Promise<string> => {

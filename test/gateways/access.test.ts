@@ -39,7 +39,7 @@ async function start(t: TestContext, driver: Driver, quotas = '') {
     broker.topics.put(topicConfig(topic, { readQueueNums: 1, writeQueueNums: 1 }))
   broker.groups.put(subscriptionGroupConfig('billing'))
   const connect = async (user?: typeof ALICE) => {
-    const client = await driver.connect(system.addressOf(driver.protocol), user)
+    const client = await driver.connect(system.addressOf(driver.port ?? driver.protocol), user)
     t.after(() => client.close())
     return client
   }
@@ -126,7 +126,7 @@ describe('the gateways of a Raft leader', () => {
       const name = driver.protocol
       broker.topics.put(topicConfig(name, { readQueueNums: 1, writeQueueNums: 1 }))
       broker.groups.put(subscriptionGroupConfig(name))
-      const address = leader.system?.listeners?.port(name).address ?? ''
+      const address = leader.system?.listeners?.port(driver.port ?? name).address ?? ''
       // on one connection, a response would wait behind the other
       const [producer, consumer] = [await driver.connect(address), await driver.connect(address)]
       t.after(() => Promise.all([producer.close(), consumer.close()]))

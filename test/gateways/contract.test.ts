@@ -47,7 +47,7 @@ const cases: Readonly<Record<string, Case>> = {
 describe('each gateway', () => {
   it('has a driver', () => {
     assert.deepEqual(
-      drivers.map(({ protocol }) => protocol),
+      drivers.filter(({ port }) => !port).map(({ protocol }) => protocol),
       // an API for operators, without consumers
       ALL.map(({ name }) => name).filter((name) => name !== 'amqpManagement'),
     )

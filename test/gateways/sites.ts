@@ -68,7 +68,7 @@ export function addressAt(system: System | undefined, protocol: string): string 
 
 /** Connects a client, which is closed at the end of the test. */
 export async function clientAt(t: TestContext, system: System | undefined, driver: Driver): Promise<Client> {
-  const client = await driver.connect(addressAt(system, driver.protocol))
+  const client = await driver.connect(addressAt(system, driver.port ?? driver.protocol))
   t.after(() => client.close())
   return client
 }

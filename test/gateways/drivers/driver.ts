@@ -7,6 +7,8 @@ import { FaultLog } from '../../harness/test-system.ts'
 /** Lets the contract suite use one protocol. */
 export interface Driver {
   readonly protocol: string
+  /** The protocol whose port it uses, if that is another one. */
+  readonly port?: string
   /** Whether its clients create and consume queues instead of topics, and so have no groups. Default: false. */
   readonly usesQueues?: boolean
   /** The codes of the protocol's refusals. `CLOSED` if it closes the connection instead. */

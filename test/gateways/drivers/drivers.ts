@@ -1,4 +1,5 @@
 import { amqp } from './amqp.ts'
+import { amqp10 } from './amqp10.ts'
 import type { Driver } from './driver.ts'
 import { grpc } from './grpc.ts'
 import { kafka } from './kafka.ts'
@@ -9,4 +10,4 @@ import { rocketmq } from './rocketmq.ts'
 import { stomp } from './stomp.ts'
 
 /** A new protocol adds its driver here. */
-export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, mqtt, openwire, stomp, line]
+export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, amqp, amqp10, mqtt, openwire, stomp, line]

@@ -22,6 +22,7 @@ public final class QpidChecks {
         check("shared-durable", name -> shared(name, true));
         check("delivery-delay", QpidChecks::deliveryDelay);
         check("prefetch-0", QpidChecks::prefetchZero);
+        check("closed-connection", QpidChecks::closedConnection);
         check("presettled", new ContentChecks(with("jms.presettlePolicy.presettleAll=true&amqp.saslLayer=false"),
                 with("jms.presettlePolicy.presettleAll=true&amqp.maxFrameSize=4096"))::bodies);
         check("uuid-ids", new ContentChecks(with("jms.messageIDPolicy.messageIDType=UUID"), PULLING)::replies);
@@ -81,6 +82,19 @@ public final class QpidChecks {
             jms.send(queue, "1", "2");
             expect(jms.consumer(queue), "1");
             equal(first.receiveNoWait().getBody(String.class), "2");
+        }
+    }
+
+    /** The broker relies on the client to report which messages the application has seen. */
+    private static void closedConnection(String name) throws Exception {
+        int count = 0;
+        for (int mode : List.of(Session.CLIENT_ACKNOWLEDGE, Session.SESSION_TRANSACTED, Session.AUTO_ACKNOWLEDGE)) {
+            try (var jms = new Jms(qpid(AMQP_URL), mode, null)) {
+                if (++count == 1) jms.send(jms.queue(name), "seen", "prefetched");
+                var consumer = jms.consumer(jms.queue(name));
+                equal(expect(consumer, "seen").getIntProperty("JMSXDeliveryCount"), count);
+                if (count == 3) equal(expect(consumer, "prefetched").getJMSRedelivered(), false);
+            }
         }
     }
 

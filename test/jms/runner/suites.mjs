@@ -1,10 +1,13 @@
 import { join } from 'node:path'
 import { SuiteKit } from '../../client-kit/suite-kit.mjs'
 import { matrixSuite } from '../matrix/suite.mjs'
+import { rheaChecks } from '../rhea/checks.mjs'
+import { RheaScene } from '../rhea/scene.mjs'
 import { chromiumChecks } from '../stomp/chromium.mjs'
 import { FOLDER, withBroker } from './brokers.mjs'
 
 const kit = new SuiteKit({ folder: 'test/jms', withBroker })
+const rheaKit = new SuiteKit({ folder: 'test/jms', withBroker, Scene: RheaScene })
 const also = ['JmsChecks', 'ContentChecks']
 
 export function suitesWith(kills) {
@@ -13,6 +16,7 @@ export function suitesWith(kills) {
     kit.java('openwire', 'OpenWireChecks', { also }),
     kit.java('openwire5', 'OpenWireChecks', { also, jars: join(FOLDER, 'client5') }),
     kit.java('qpid', 'QpidChecks', { also }),
+    { ...rheaKit.scenes('rhea', rheaChecks), isTernmqOnly: true },
     kit.java('mixed', 'MixedChecks'),
     matrixSuite,
     kit.java('relay', 'RelayChecks'),

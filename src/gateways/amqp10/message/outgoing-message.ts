@@ -98,9 +98,14 @@ function writeProperties(
 ): void {
   writeId(writer.list(D.properties), head.messageId).null().text(addressOf(destination))
   writer.text(head.type).text(head.replyTo && addressOf(head.replyTo))
-  writeId(writer, head.correlationId).symbol(contentType).symbol(head.contentEncoding)
+  writeId(writer, head.correlationId).symbol(asSymbol(contentType)).symbol(asSymbol(head.contentEncoding))
   writer.int64(T.timestamp, expiresMs || undefined).int64(T.timestamp, head.timestampMs || undefined)
   writer.text(head.groupId).uint(head.groupSequence).end()
+}
+
+/** A symbol must be ASCII. */
+function asSymbol(text: string | undefined): string | undefined {
+  return text?.replace(/[^ -~]/g, '?')
 }
 
 function writeBody(writer: Writer, body: JmsBody): Reader {
