@@ -64,7 +64,7 @@ describe('a delayed send', () => {
     test.queue('q', { 'x-dead-letter-exchange': 'amq.fanout' })
     test.queue('other')
     t.mock.method(TEST_FORMAT, 'headAfter', () => {
-      throw new MqError('messageIllegal', 'too large')
+      throw new MqError('busy', 'the target is over its quota')
     })
     commit(test, delayed('a', { ttlMs: 1 }), delayed('b', { key: 'other' }))
     await test.pass(1600)
