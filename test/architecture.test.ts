@@ -157,7 +157,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
  * gateway.
  */
 const otherGateways = {
-  layers: ['base', 'protocol', 'transport', 'auth', 'broker', 'access', 'cluster', 'gateways/contract'],
+  layers: [
+    ...['base', 'protocol', 'transport', 'auth', 'broker', 'access', 'cluster', 'gateways/contract'],
+    // only for the gateways that have them in the table of layers
+    ...['gateways/jms', 'gateways/amqp10'],
+  ],
   notOf: /^protocol\/(frame|body)\//,
 } as const
 

@@ -36,7 +36,12 @@ class TwoGateways extends TestGateway {
 
   async amqp(t: TestContext): Promise<TestAmqpClient> {
     const parts = { accounts: this.accounts, settings: fallbacksOf(amqpSettings) }
-    const client = new TestAmqpClient(await this.#dial(t, new AmqpGateway(this.context, parts)))
+    const client = new TestAmqpClient(
+      await this.#dial(
+        t,
+        new AmqpGateway(this.context, parts, () => Promise.reject(new Error('no client uses AMQP 1.0'))),
+      ),
+    )
     client.write(...openingFrames())
     await this.expect(client, 'connection.start', 'connection.tune', 'connection.open-ok', 'channel.open-ok')
     return client
