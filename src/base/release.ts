@@ -75,4 +75,4 @@ export function programsSince(version: string | undefined): string {
 }
 
 /** Begins the help. Deriving it from the protocols would make each command load them. */
-export const PRODUCT_DESCRIPTION = 'A message broker for RocketMQ, Kafka, RabbitMQ and MQTT clients'
+export const PRODUCT_DESCRIPTION = 'A message broker for RocketMQ, Kafka, RabbitMQ, ActiveMQ and MQTT clients'

@@ -55,7 +55,7 @@ describe('help', () => {
 
   it('of ternmq lists all nouns below their headings, also those that start a server', async (t) => {
     const help = await helpOf(t, ['--help'])
-    assert.match(help, /RocketMQ, Kafka, RabbitMQ and MQTT/)
+    assert.match(help, /RocketMQ, Kafka, RabbitMQ, ActiveMQ and MQTT/)
     const groups = new Map(
       help.split(/\n\n/).map((group) => {
         const [heading = '', ...lines] = group.split('\n')
