@@ -132,7 +132,7 @@ export class Dispatcher {
       totals.acked++
       this.#removals.remove(lease)
     } else if (outcome === 'rejected') this.#removals.kill(lease, 'rejected')
-    else this.#release(lease, outcome === 'returned')
+    else this.#release(lease, outcome)
   }
 
   /** Removes the ready messages. @returns their number */
@@ -170,11 +170,14 @@ export class Dispatcher {
       if (!list.returns?.has(id)) edits.setReturns(this.queue, list, id, 0)
   }
 
-  #release(lease: Lease, isCounted: boolean): void {
+  #release(lease: Lease, outcome: Outcome): void {
+    const isCounted = outcome === 'returned'
     const { agenda, edits, rulesOf } = this.#parts
     const { bytes, cursor, id, returnCount } = lease
-    const { countsReturns, returnsMax } = rulesOf(this.queue)
+    const { countsReturns, flagsOnlyReturns, returnsMax } = rulesOf(this.queue)
     if (isCounted && countsReturns) edits.setReturns(this.queue, cursor.list, id, returnCount + 1)
+    else if (outcome === 'flagged' && flagsOnlyReturns && !cursor.list.returns?.has(id))
+      edits.setReturns(this.queue, cursor.list, id, 0)
     if (isCounted && returnCount >= returnsMax) this.#removals.kill(lease, 'returned')
     else {
       cursor.release(id, bytes)

@@ -2,7 +2,7 @@ import type { DeathReason } from '../model/queue-rules.ts'
 import type { Delivery } from '../model/receiver.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
-export type Outcome = 'acked' | 'released' | 'returned' | 'rejected'
+export type Outcome = 'acked' | 'released' | 'flagged' | 'returned' | 'rejected'
 
 interface Lender {
   settle(lease: Lease, outcome: Outcome): void
@@ -32,8 +32,9 @@ export class Lease implements Delivery {
     this.#settle('acked')
   }
 
-  release(isCounted: boolean): void {
-    this.#settle(isCounted ? 'returned' : 'released')
+  release(isCounted: boolean, isFlagged = false): void {
+    if (isCounted) this.#settle('returned')
+    else this.#settle(isFlagged ? 'flagged' : 'released')
   }
 
   reject(): void {

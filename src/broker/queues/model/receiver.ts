@@ -7,8 +7,8 @@ export interface Delivery {
   /** See `QueueRules.countsReturns`. */
   readonly returnCount: number
   ack(): void
-  /** Returns it to its place in the queue. */
-  release(isCounted: boolean): void
+  /** Returns it to its place in the queue. @param isFlagged sets `isRedelivered` despite `flagsOnlyReturns` */
+  release(isCounted: boolean, isFlagged?: boolean): void
   /** Makes it a dead letter. */
   reject(): void
 }
