@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { OPERATOR } from '../../broker/exchanges/model/clients.ts'
+import { D } from './codec/descriptors.ts'
+import { Writer } from './codec/writer.ts'
 import { TestAmqp10 } from './test-kit/test-amqp10.ts'
 import {
   consuming,
@@ -91,6 +94,57 @@ describe('a link of AMQP 1.0', () => {
       assert.ok(amqp.budget.memory.usedBytes < 8 * 2 ** 20)
     }
     for (const client of clients) await amqp.expect(client, 'disposition 0..0 accepted')
+  })
+
+  it('drops a presettled reply to a vanished queue', async (t) => {
+    const amqp = await TestAmqp10.open(t)
+    const client = await amqp.connect()
+    const reply = new Writer().list(D.properties).null(2).text('temp-queue://gone').end().raw(A).bytes
+    client.write(producing(1, ['target']))
+    await amqp.expect(client, 'attach', 'flow 0+1000')
+    client.write(transfer(0, reply, { handle: 1, isSettled: true }), transfer(1, reply, { handle: 1 }))
+    await amqp.expect(client, 'disposition 1..1 rejected amqp:not-found')
+  })
+
+  it('refuses invalid schedules, and removes the delay from a message', async (t) => {
+    const amqp = await TestAmqp10.open(t)
+    const client = await amqp.connect()
+    client.write(consuming(1, ['source', 'q']), flow(1, 9))
+    await amqp.expect(client, 'attach')
+    for (const [id, name, value, outcome] of [
+      [0, 'CRON', '* * * * *', 'rejected amqp:not-implemented'],
+      [1, 'REPEAT', '2', 'rejected amqp:not-implemented'],
+      [2, 'DELAY', 'soon', 'rejected amqp:precondition-failed'],
+      [3, 'DELAY', '2000', 'accepted'],
+    ] as const) {
+      const writer = new Writer().map(D.applicationProperties).text('kept').uint(1)
+      client.write(transfer(id, writer.text(`AMQ_SCHEDULED_${name}`).text(value).end().raw(A).bytes))
+      await amqp.expect(client, `disposition ${id}..${id} ${outcome}`)
+    }
+    await amqp.pass(4)
+    await amqp.expect(client, 'transfer 0')
+    assert.deepEqual(String(client.payloads).match(/kept|AMQ_/g), ['kept'])
+  })
+
+  it('fails a transaction that acknowledges its message after the broker has closed it', async (t) => {
+    const amqp = await TestAmqp10.open(t)
+    const client = await amqp.connect()
+    client.write(transfer(0, A), consuming(2, ['source', 'q']), flow(2, 1))
+    await amqp.expect(client, 'disposition 0..0 accepted', 'attach', 'transfer 0')
+    amqp.test.broker.hosts.get('/').queues.delete('q', OPERATOR)
+    await amqp.expect(client, 'detach amqp:not-found')
+    client.write(producing(1, ['coordinator']))
+    await amqp.expect(client, 'attach', 'flow 0+1000')
+    client.write(
+      transfer(1, valued(['declare']), { handle: 1 }),
+      frame('disposition', [true, 0, 0, true, ['transactionalState', transactionId(1), ['accepted']]]),
+      transfer(2, valued(['discharge', transactionId(1)]), { handle: 1 }),
+    )
+    await amqp.expect(
+      client,
+      'disposition 1..1 declared',
+      'disposition 2..2 rejected amqp:transaction:rollback',
+    )
   })
 
   it('refuses XA, fails a commit after a rejected send, and rolls back with its coordinator', async (t) => {

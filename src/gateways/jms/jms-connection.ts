@@ -11,7 +11,6 @@ import type { ClientPeer, JmsParts } from './model/parts.ts'
 import { Refusal, refusalOf } from './model/refusal.ts'
 import type { Greeting } from './model/requests.ts'
 
-/** Seconds until the login. ActiveMQ's client logs in at its first use, so its gateway sets another limit. */
 const HANDSHAKE_TICKS_MAX = 10
 
 /** The login, the timeouts and the end of a connection. A subclass has the frames, and calls `start` in its constructor. */
@@ -22,6 +21,8 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
   protected readonly socket: Connection
   /** Seconds that the client may be silent. 0: any time. Undefined: the handshake has a fixed time. */
   protected silentTicksMax: number | undefined
+  /** Seconds until the login, without `silentTicksMax`. */
+  protected loginTicksMax: number = HANDSHAKE_TICKS_MAX
   /** Whether nothing may be read or written any more. */
   protected isOver = false
   #lateTicks = 0
@@ -69,12 +70,18 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
     }
     this.beat()
     this.client?.tick()
-    const ticksMax = this.silentTicksMax ?? (this.client ? 0 : HANDSHAKE_TICKS_MAX)
+    const ticksMax = this.silentTicksMax ?? (this.client ? 0 : this.loginTicksMax)
     // while the broker does not read, the client is not late
     if (ticksMax > 0 && !this.isHeldBack && ++this.#lateTicks > ticksMax)
       this.fail(
         new Refusal('unavailable', this.client ? `no data for ${ticksMax} s` : 'the handshake has timed out'),
       )
+  }
+
+  /** A fan-out takes a buffer for each subscriber. Without this, the memory budget would close them. */
+  override markDirty(): void {
+    super.markDirty()
+    this.sendIfNearlyFull()
   }
 
   /** Sends the outstanding answers first. */

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { OPERATOR } from '../../broker/exchanges/model/clients.ts'
+import { SendWindow } from '../contract/send-window.ts'
+import { stompFormat } from './codec/stomp-format.ts'
 import { TestStomp } from './test-kit/test-stomp.ts'
 
 const T = '/topic/t'
@@ -37,6 +39,60 @@ describe('the rules of JMS, through STOMP', () => {
     const address = `/exchange/amq.direct/${binding?.key}`
     await stomp.expect(await stomp.subscriber(address), 'ERROR locked', 'closed')
     await stomp.expect(await stomp.subscriber(`${address}next`), 'ERROR destination', 'closed')
+  })
+
+  for (const end of ['DISCONNECT', 'UNSUBSCRIBE', 'a lost connection'])
+    it(`count only the oldest held message as failed after ${end}`, async (t) => {
+      const stomp = await TestStomp.open(t)
+      const sender = await stomp.connect()
+      sender.publish('q', 'abc')
+      for (let round = 0; round < 10; round++) {
+        const client = await stomp.subscriber('q', { ack: 'client' })
+        await stomp.expect(client, ...'abc')
+        assert.equal(client.headersOf('c').redelivered, round > 0 ? 'true' : undefined)
+        if (end === 'a lost connection') client.connection.destroy()
+        else client.send(end, { id: 's' })
+      }
+      await stomp.expect(await stomp.subscriber('q'), ...'bc')
+      await stomp.expect(await stomp.subscriber('ActiveMQ.DLQ'), 'a')
+    })
+
+  it('drop a reply to a vanished queue, unless it has a receipt or a transaction', async (t) => {
+    const stomp = await TestStomp.open(t)
+    for (const [headers, error] of [
+      [{ receipt: 'r' }, 'ERROR destination r'],
+      [{ transaction: 't' }, 'ERROR destination'],
+    ] as const) {
+      const client = await stomp.connect()
+      client.send('BEGIN', { transaction: 't' })
+      client.publish('/remote-temp-queue/gone', 'a')
+      await stomp.expect(client)
+      client.publish('/remote-temp-queue/gone', 'a', headers)
+      await stomp.expect(client, error, 'closed')
+    }
+  })
+
+  it('let no late ACK consume a redelivery', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const client = await stomp.subscriber('q', { ack: 'client' })
+    client.publish('q', 'ab')
+    await stomp.expect(client, ...'ab')
+    const id = client.headersOf('a').ack
+    client.send('NACK', { id })
+    await stomp.expect(client, 'a')
+    client.send('ACK', { id })
+    await stomp.leave(client)
+    await stomp.expect(await stomp.subscriber('q'), ...'ab')
+  })
+
+  it('count a converted body as it is written', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const count = t.mock.method(SendWindow.prototype, 'count')
+    t.mock.method(stompFormat, 'bodyOf', () => ({ kind: 'text', bytes: Buffer.from('inflated') }))
+    const client = await stomp.subscriber('q')
+    client.publish('q', 'a')
+    await stomp.expect(client, 'inflated')
+    assert.deepEqual(count.mock.calls[0]?.arguments, [8])
   })
 
   it('end a browse with wildcards although a queue is deleted', async (t) => {

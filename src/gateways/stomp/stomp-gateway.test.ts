@@ -71,8 +71,8 @@ describe('STOMP messages', () => {
       for (const body of 'ab') assert.equal(client.headersOf(body).subscription, id)
       await stomp.expect(await stomp.subscriber(address), 'ERROR destination', 'closed')
       await stomp.leave(client)
-      server.publish(address, 'c')
-      await stomp.expect(server, 'ERROR destination', 'closed')
+      server.publish(address, 'c', { receipt: 'r' })
+      await stomp.expect(server, 'ERROR destination r', 'closed')
     }
   })
 })

@@ -26,6 +26,15 @@ export interface JmsHead {
 /** Without compression. `text` is UTF-8, and `object` a serialized Java object, which nothing here reads. */
 export type JmsBody =
   | { readonly kind: 'none' }
-  | { readonly kind: 'text' | 'bytes' | 'object'; readonly bytes: Buffer }
+  | {
+      readonly kind: 'text' | 'bytes' | 'object'
+      readonly bytes: Buffer
+      /** Set if the bytes could not be inflated. It replaces `contentEncoding`. */
+      readonly encoding?: string
+    }
   | { readonly kind: 'map'; readonly entries: TypedMap }
   | { readonly kind: 'stream'; readonly items: readonly Typed[] }
+
+export function encodingOf(head: JmsHead, body: JmsBody): string | undefined {
+  return ('bytes' in body && body.encoding) || head.contentEncoding
+}

@@ -1,4 +1,4 @@
-import type { JmsHead } from '../../../protocol/jms/content.ts'
+import { encodingOf, type JmsHead } from '../../../protocol/jms/content.ts'
 import { plainBodyOf } from '../../../protocol/jms/plain-body.ts'
 import type { Typed } from '../../../protocol/jms/typed.ts'
 import { QueueMessage } from '../../queues/model/queue-message.ts'
@@ -27,8 +27,12 @@ export class ConvertedMessage extends QueueMessage {
     super()
     const format = formats.jms(source.format)
     const head = format.headOf(source)
-    const { bytes, contentType } = plainBodyOf(format.bodyOf(source), head.contentType)
-    const properties = basicPropertiesOf({ ...head, contentType }, source)
+    const body = format.bodyOf(source)
+    const { bytes, contentType } = plainBodyOf(body, head.contentType)
+    const properties = basicPropertiesOf(
+      { ...head, contentType, contentEncoding: encodingOf(head, body) },
+      source,
+    )
     const room = Math.min(frameBytesMax, HEADERS_BYTES_MAX) - SPARE_BYTES
     const listed = head.properties.get(DEATHS)
     const deaths = deathsOf(listed)

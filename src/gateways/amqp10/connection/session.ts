@@ -1,4 +1,5 @@
 import type { Transaction } from '../../jms/client/transaction.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import type { Reader } from '../codec/reader.ts'
@@ -130,7 +131,11 @@ export class Session {
         'transaction:unknown-id',
         'the transaction of a disposition is not declared, or has ended',
       )
-    this.#settleRange(first, (last - first) >>> 0, verdict, transaction)
+    const span = (last - first) >>> 0
+    const before = transaction?.settlements.length ?? 0
+    this.#settleRange(first, span, verdict, transaction)
+    if (transaction && transaction.settlements.length - before <= span && this.#channel.mayBeForgotten(first))
+      transaction.failure ??= new Refusal('invalid', 'it acknowledges messages of a closed link')
     if (!isSettled) this.#confirm(first, last, Buffer.from(fields.buffer.subarray(stateAt, fields.at)))
   }
 

@@ -55,6 +55,8 @@ export class Channel {
   #nextOutgoingId = 0
   #window: number
   #parcels: Parcel[] = []
+  /** The newest delivery that was unsettled at the end of its link. */
+  #forgottenId: number | undefined
 
   constructor(container: Container, number: number, begin: Reader) {
     this.container = container
@@ -115,7 +117,16 @@ export class Channel {
     for (const parcel of this.#parcels)
       if (parcel.outlet === outlet) this.container.client.peer.countMemory(-parcel.bytes.length)
     this.#parcels = this.#parcels.filter((parcel) => parcel.outlet !== outlet)
-    for (const [id, each] of this.unsettled) if (each.link === outlet) this.unsettled.delete(id)
+    for (const [id, each] of this.unsettled) {
+      if (each.link !== outlet) continue
+      this.unsettled.delete(id)
+      if (!this.mayBeForgotten(id)) this.#forgottenId = id
+    }
+  }
+
+  /** Otherwise an id that is not in `unsettled` is only settled twice, which is allowed. */
+  mayBeForgotten(id: number): boolean {
+    return this.#forgottenId !== undefined && ((this.#forgottenId - id) | 0) >= 0
   }
 
   #sendParcels(): void {

@@ -23,7 +23,7 @@ export class ConsumerLink extends Link implements Sink {
     return this.phase === 'open' ? Math.min(this.linkCredit, this.channel.window) : 0
   }
 
-  deliver(message: QueueMessage, dispatch: Dispatch): void {
+  deliver(message: QueueMessage, dispatch: Dispatch): number {
     const { channel } = this
     const { host, hosts } = this.client.parts.broker
     const { held, order } = this.#consumer as JmsConsumer
@@ -34,12 +34,14 @@ export class ConsumerLink extends Link implements Sink {
       message.format === AMQP10_FORMAT
         ? writeOwn(writer, message, dispatch, nowMs)
         : writeConverted(writer, { message, format: hosts.formats.jms(message.format) }, dispatch, nowMs)
-    if (!this.#admits(writer.at - payloadAt + rest.end - rest.at)) return
+    const bytes = writer.at - payloadAt + rest.end - rest.at
+    if (!this.#admits(bytes)) return 0
     if (!this.isPresettled && !order.isBrowser)
       channel.unsettled.set(channel.nextDeliveryId, { held, tag: dispatch.tag, link: this })
     channel.transfer(this, writer, payloadAt, rest)
     this.deliveryCount = (this.deliveryCount + 1) | 0
     if (--this.linkCredit === 0) this.#endDrain()
+    return message.format === AMQP10_FORMAT ? message.bodyBytes : bytes
   }
 
   flow(deliveryCount: number, credit: number, isDrain: boolean): void {
@@ -74,7 +76,7 @@ export class ConsumerLink extends Link implements Sink {
     const subscription = this.#order?.subscription
     // Qpid JMS settles what its application has seen. Its default outcome would count prefetched messages as failed
     const isFailed = this.terminus?.defaultVerdict === 'returned' && client.greeting.product !== 'QpidJMS'
-    this.#consumer?.close(isFailed ? undefined : 0)
+    this.#consumer?.close(isFailed ? Number.POSITIVE_INFINITY : 0)
     this.channel.forget(this)
     if (!isClosed || !subscription?.isDurable) return
     client.subscriptions.delete(subscription)

@@ -26,7 +26,12 @@ export class ProducerLink extends IncomingLink {
   protected take(payload: Reader, receipt: Receipt, transaction: Transaction | undefined): void {
     const { client } = this
     try {
-      client.send(this.#incoming.read(payload, client.parts.broker.host.clock.nowMs()), receipt, transaction)
+      client.send(
+        this.#incoming.read(payload, client.parts.broker.host.clock.nowMs()),
+        receipt,
+        transaction,
+        !receipt.isSettled,
+      )
     } finally {
       this.#incoming.clear()
     }

@@ -40,14 +40,13 @@ export class Wire {
   append(source: Buffer, from = 0, end = source.length): void {
     if (this.isMuted) return
     const { output } = this.#peer
-    this.#peer.markDirty()
-    if (end - from > LOOPED_BYTES_MAX) {
-      output.append(source, from, end)
-      return
+    if (end - from > LOOPED_BYTES_MAX) output.append(source, from, end)
+    else {
+      output.reserve(end - from)
+      const { at, buffer } = output
+      for (let i = from; i < end; i++) buffer[at + i - from] = source[i] as number
+      output.at = at + end - from
     }
-    output.reserve(end - from)
-    const { at, buffer } = output
-    for (let i = from; i < end; i++) buffer[at + i - from] = source[i] as number
-    output.at = at + end - from
+    this.#peer.markDirty()
   }
 }

@@ -59,14 +59,19 @@ export const amqp10Format: JmsFormat = {
   },
 
   headWith(message: QueueMessage, added: TypedMap): Buffer {
-    const { application, applicationAt } = Sections.of(message)
-    const writer = new Writer().raw(message.head, message.headAt, applicationAt).map(D.applicationProperties)
-    while (application.hasMore) {
-      const [key, value] = [application.encoded(), application.encoded()]
-      if (!added.has(String(readValue(new Reader(key))))) writer.encoded(key).encoded(value)
-    }
-    return writeEntries(writer, added).end().bytes
+    return writeEntries(headWithout(message, added), added).end().bytes
   },
+}
+
+/** Copies a head, and leaves its map of application properties open. */
+export function headWithout(message: QueueMessage, names: Pick<ReadonlySet<string>, 'has'>): Writer {
+  const { application, applicationAt } = Sections.of(message)
+  const writer = new Writer().raw(message.head, message.headAt, applicationAt).map(D.applicationProperties)
+  while (application.hasMore) {
+    const [key, value] = [application.encoded(), application.encoded()]
+    if (!names.has(String(readValue(new Reader(key))))) writer.encoded(key).encoded(value)
+  }
+  return writer
 }
 
 export function readPriority(header: Reader): number {

@@ -1,14 +1,14 @@
 import { MqError } from '../../../base/errors.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
-import { Sized } from '../../../protocol/jms/typed.ts'
+import { DELAY_PROPERTY, delayOf } from '../../jms/model/delay.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, type Reader, undecodable } from '../codec/reader.ts'
-import { checkValue, readValue } from '../codec/values.ts'
+import { checkValue } from '../codec/values.ts'
 import { destinationOf } from './addresses.ts'
-import { readPriority } from './amqp10-format.ts'
-import { AMQP10_FORMAT, BODY_KIND, DESTINATION_KIND, find, REPLY_KIND, Sections } from './sections.ts'
+import { headWithout, readPriority } from './amqp10-format.ts'
+import { AMQP10_FORMAT, BODY_KIND, DESTINATION_KIND, REPLY_KIND, Sections } from './sections.ts'
 
 export const HEAD_BYTES_MAX = 128 * 1024
 const ADDRESS_LENGTH_MAX = 2048
@@ -33,7 +33,7 @@ export class IncomingMessage implements Sending {
     this.#isRelay = !target
   }
 
-  /** @throws MqError */
+  /** @throws MqError, Refusal */
   read(payload: Reader, nowMs: number): this {
     const { at, buffer, end } = payload
     const { message } = this
@@ -69,9 +69,11 @@ export class IncomingMessage implements Sending {
   }
 
   /** Sets the delay. @returns the kind of the destination */
-  #readAnnotations({ annotations, application }: Sections, nowMs: number): number {
-    const scheduled = readValue(find(application, 'AMQ_SCHEDULED_DELAY'))
-    let delayMs = scheduled instanceof Sized ? scheduled.value : Number(scheduled)
+  #readAnnotations(sections: Sections, nowMs: number): number {
+    const { annotations } = sections
+    let delayMs = sections.application.hasMore ? delayOf(sections) : undefined
+    if (delayMs !== undefined)
+      this.message.setHead(headWithout(this.message, new Set([DELAY_PROPERTY])).end().bytes)
     let kindCode = -1
     while (annotations.hasMore) {
       const at = annotations.pass(annotations.plainCode())
@@ -82,7 +84,7 @@ export class IncomingMessage implements Sending {
       else if (annotations.hasPassed(at, 'x-opt-delivery-delay')) delayMs = annotations.integer()
       else annotations.skip()
     }
-    this.message.delayMs = spanOf(delayMs)
+    this.message.delayMs = spanOf(delayMs ?? 0)
     return kindCode
   }
 

@@ -1,6 +1,6 @@
 import type { JmsFormat } from '../../../broker/exchanges/model/jms-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import { DEFAULT_PRIORITY, type JmsBody, type JmsHead } from '../../../protocol/jms/content.ts'
+import { DEFAULT_PRIORITY, encodingOf, type JmsBody, type JmsHead } from '../../../protocol/jms/content.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, Reader } from '../codec/reader.ts'
@@ -39,7 +39,7 @@ export function writeConverted(
   writer.map(D.messageAnnotations).symbol(BODY_KIND).int8(T.byte, BODY_KINDS.indexOf(body.kind))
   writer.symbol(DESTINATION_KIND).int8(T.byte, kindCodeOf(dispatch.destination))
   if (head.replyTo) writer.symbol(REPLY_KIND).int8(T.byte, kindCodeOf(head.replyTo))
-  writeProperties(writer.end(), head, body.kind === 'object' ? JAVA_OBJECT : head.contentType, dispatch)
+  writeProperties(writer.end(), head, body, dispatch)
   if (head.properties.size > 0) writeEntries(writer.map(D.applicationProperties), head.properties).end()
   return writeBody(writer, body)
 }
@@ -93,12 +93,15 @@ function writeChanged(
 function writeProperties(
   writer: Writer,
   head: JmsHead,
-  contentType: string | undefined,
+  body: JmsBody,
   { destination, expiresMs }: Dispatch,
 ): void {
+  const contentType = body.kind === 'object' ? JAVA_OBJECT : head.contentType
   writeId(writer.list(D.properties), head.messageId).null().text(addressOf(destination))
   writer.text(head.type).text(head.replyTo && addressOf(head.replyTo))
-  writeId(writer, head.correlationId).symbol(asSymbol(contentType)).symbol(asSymbol(head.contentEncoding))
+  writeId(writer, head.correlationId)
+    .symbol(asSymbol(contentType))
+    .symbol(asSymbol(encodingOf(head, body)))
   writer.int64(T.timestamp, expiresMs || undefined).int64(T.timestamp, head.timestampMs || undefined)
   writer.text(head.groupId).uint(head.groupSequence).end()
 }

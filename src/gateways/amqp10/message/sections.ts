@@ -1,8 +1,11 @@
 // A stored head has the sections before the body, as the sender has encoded them. The body has the others.
+
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { Typed } from '../../../protocol/jms/typed.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, Reader, undecodable } from '../codec/reader.ts'
 import { isText } from '../codec/type-codes.ts'
+import { readValue } from '../codec/values.ts'
 
 export const AMQP10_FORMAT = 4
 
@@ -48,6 +51,11 @@ export class Sections {
     return find(this.annotations, key).integer()
   }
 
+  /** Returns an application property, or null. */
+  get(name: string): Typed {
+    return readValue(find(this.application, name))
+  }
+
   #read(section: number, reader: Reader): void {
     if (section === D.header) this.header = reader.list()
     else if (section === D.deliveryAnnotations) reader.map()
@@ -60,7 +68,7 @@ export class Sections {
 }
 
 /** Returns a reader whose next value is that of an ASCII key, or null. */
-export function find({ at, buffer, end }: Reader, key: string): Reader {
+function find({ at, buffer, end }: Reader, key: string): Reader {
   if (at === end) return NO_ITEMS
   const entries = new Reader(buffer, at, end)
   for (; entries.hasMore; entries.skip()) {

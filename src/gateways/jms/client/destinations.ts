@@ -45,6 +45,10 @@ export class Destinations {
     }
   }
 
+  hasVanished(destination: Destination): boolean {
+    return isTemporary(destination) && !this.#session.host.queues.find(keyOf(destination))
+  }
+
   admitReading(destination: Destination): void {
     const { host, permit } = this.#session
     if (isTemporary(destination)) {

@@ -50,9 +50,15 @@ export class HeldMessages {
     else this.add(tag, delivery)
   }
 
-  /** @param lastSeen later messages were only prefetched */
-  close(lastSeen: number): void {
+  /**
+   * @param lastSeen later messages were only prefetched. If that is not known, all are flagged as redelivered, but only
+   *   the oldest counts as failed. Otherwise a whole prefetch would reach the delivery limit together
+   */
+  close(lastSeen: number | undefined): void {
+    const [oldest = 0] = this.tags()
     this.#isClosed = true
-    for (const tag of this.#all.keys()) this.settle(tag, tag > lastSeen ? 'released' : 'returned')
+    for (const [tag, delivery] of this.#all)
+      delivery.release(tag <= (lastSeen ?? oldest), lastSeen === undefined)
+    this.#all.clear()
   }
 }

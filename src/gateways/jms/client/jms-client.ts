@@ -28,12 +28,18 @@ export class JmsClient<Token> extends HostSession<Token> {
     return this.#answers.hasRefused
   }
 
-  send(sending: Sending, token: Token | undefined, transaction?: Transaction): void {
+  /** @param isAwaited whether the sender expects an answer */
+  send(
+    sending: Sending,
+    token: Token | undefined,
+    transaction?: Transaction,
+    isAwaited: boolean = token !== undefined,
+  ): void {
     this.hasSent = true
     try {
-      this.#answers.accept(token, this.#sender.send(sending, transaction))
+      this.#answers.accept(token, this.#sender.send(sending, transaction, isAwaited))
     } catch (error) {
-      if (isBusy(error)) this.#sendLater(copyOf(sending), token, transaction)
+      if (isBusy(error)) this.#sendLater(copyOf(sending), token, transaction, isAwaited)
       else this.#sendFailed(error, token, transaction)
     }
   }
@@ -113,11 +119,16 @@ export class JmsClient<Token> extends HostSession<Token> {
     this.confirm(token, hasSettled)
   }
 
-  #sendLater(sending: Sending, token: Token | undefined, transaction: Transaction | undefined): void {
+  #sendLater(
+    sending: Sending,
+    token: Token | undefined,
+    transaction: Transaction | undefined,
+    isAwaited: boolean,
+  ): void {
     const { wholeBytes } = sending.message
     this.peer.countMemory(wholeBytes)
     void this.peer.exclusive(
-      this.#repeat(() => this.#answers.accept(token, this.#sender.send(sending, transaction)))
+      this.#repeat(() => this.#answers.accept(token, this.#sender.send(sending, transaction, isAwaited)))
         .catch((error) => this.#sendFailed(error, token, transaction))
         .finally(() => this.peer.countMemory(-wholeBytes)),
     )

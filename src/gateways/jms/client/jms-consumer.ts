@@ -88,8 +88,8 @@ export class JmsConsumer implements ReaderOwner {
     this.session.parts.turn.addWork(() => dried('turn'))
   }
 
-  /** @param lastSeen see `HeldMessages.close`. Default: the application may have seen all */
-  close(lastSeen = Number.POSITIVE_INFINITY): void {
+  /** @param lastSeen see `HeldMessages.close` */
+  close(lastSeen?: number): void {
     if (!this.session.consumers.delete(this)) return
     this.session.peer.countMemory(-this.#ownBytes)
     this.#stopWatching?.()
@@ -108,15 +108,14 @@ export class JmsConsumer implements ReaderOwner {
 
   deliver(message: QueueMessage, delivery: Delivery, destination: Destination): void {
     const { dispatch, parts, window } = this.session
-    const { bodyBytes, storedMs, ttlMs } = message
+    const { storedMs, ttlMs } = message
     const isSettled = this.order.isPresettled || this.order.isBrowser
     dispatch.tag++
     dispatch.redeliveries = delivery.returnCount || Number(delivery.isRedelivered)
     dispatch.expiresMs = ttlMs < 0 ? 0 : storedMs + ttlMs + parts.broker.queues.state.shiftMs
     dispatch.destination = destination
     if (!isSettled) this.held.add(dispatch.tag, delivery)
-    this.#sink.deliver(message, dispatch)
-    window.count(bodyBytes)
+    window.count(this.#sink.deliver(message, dispatch))
     if (isSettled) delivery.ack()
   }
 

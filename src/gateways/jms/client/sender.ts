@@ -27,7 +27,7 @@ export class Sender {
     return this.#session.permit.login.caller.quotaWaitMs('send', CLIENT_ONLY)
   }
 
-  send(sending: Sending, transaction: Transaction | undefined): number {
+  send(sending: Sending, transaction: Transaction | undefined, isAwaited: boolean): number {
     const { parts, permit } = this.#session
     const { destinations, message } = sending
     const { caller } = permit.login
@@ -35,6 +35,7 @@ export class Sender {
     if (destinations.length === 0 || destinations.length > DESTINATIONS_MAX)
       throw new Refusal('destination', `a message needs 1 to ${DESTINATIONS_MAX} destinations`)
     checkBodySize(parts.broker, message)
+    if (!isAwaited && !transaction && this.#dropsLateReply(destinations)) return 0
     for (const destination of destinations) this.#destinations.admitSend(destination)
     let outcome = 0
     if (transaction) transaction.add(sending)
@@ -64,6 +65,17 @@ export class Sender {
     for (const { message } of routes) this.#replyDirectly(message)
     for (const sending of fresh) this.#mark(sending)
     return [...outcomes, ...sendings.map((each) => this.#needsOf(each))].reduce((all, each) => all | each, 0)
+  }
+
+  /** A refusal would end the connection or the link of a responder, only because one requester has left. */
+  #dropsLateReply(destinations: readonly Destination[]): boolean {
+    const { parts, peer } = this.#session
+    for (const destination of destinations) if (!this.#destinations.hasVanished(destination)) return false
+    parts.log.warn(
+      { peer: peer.address, destination: destinations[0]?.name.slice(0, 255) },
+      'dropped a message for a temporary destination that does not exist',
+    )
+    return true
   }
 
   #store(sending: Sending): number {

@@ -77,8 +77,8 @@ export interface Dispatch {
 export interface Sink {
   /** How many messages it takes now. Call `JmsConsumer.resume` when that rises from 0. */
   readonly credit: number
-  /** `hosts.formats.jms(message.format)` reads a message of another protocol. */
-  deliver(message: QueueMessage, dispatch: Dispatch): void
+  /** `hosts.formats.jms(message.format)` reads a message of another protocol. @returns the size of the body as written */
+  deliver(message: QueueMessage, dispatch: Dispatch): number
   /** Called when the broker has closed the consumer. */
   ended(refusal: Refusal): void
 }

@@ -1,13 +1,9 @@
+import { KINDS, type Kind, parseName, parsePath, pathOf, SCHEMES } from '../../../protocol/jms/address.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 import { malformed, type Reader } from './reader.ts'
 import type { Writer } from './writer.ts'
 
-/** In the order of their types. */
-const KINDS = ['queue', 'topic', 'tempQueue', 'tempTopic'] as const
-const SCHEMES = ['queue://', 'topic://', 'temp-queue://', 'temp-topic://']
 const FIRST_TYPE = 100
-
-type Kind = (typeof KINDS)[number]
 
 /** A comma joins several. Null is an empty list. */
 export function readDestinations(reader: Reader): readonly Destination[] {
@@ -47,17 +43,12 @@ function indexOf({ kind }: Destination): number {
 
 /** Clients refuse an empty name, and take `,` and `?` for syntax. Other protocols allow all of that. */
 function nameOf(destination: Destination): string {
-  const name =
-    destination.kind === 'exchange'
-      ? `/exchanges/${destination.exchange}/${destination.name}`
-      : destination.name
+  const { kind, name: plain } = destination
+  const name = kind === 'exchange' || (kind === 'queue' && parsePath(plain)) ? pathOf(destination) : plain
   return /[!-\uffff]/.test(name) ? name.replace(/[,?]/g, encodeURIComponent) : '_'
 }
 
 function destinationOf(outer: Kind, text: string): Destination {
-  const index = SCHEMES.findIndex((scheme) => text.startsWith(scheme))
-  const kind = KINDS[index] ?? outer
-  const name = text.slice(SCHEMES[index]?.length).replace(/%2C|%3F/g, decodeURIComponent)
-  const [, exchange, key = ''] = (kind === 'queue' && /^\/exchanges\/([^/]+)\/(.*)$/s.exec(name)) || []
-  return exchange ? { kind: 'exchange', name: key, exchange } : { kind, name }
+  const named = parseName(text.replace(/%2C|%3F/g, decodeURIComponent), outer)
+  return (named.kind === 'queue' && parsePath(named.name)) || named
 }

@@ -1,7 +1,7 @@
 // Java's modified UTF-8 has two bytes for U+0000, and three bytes for each half of a surrogate pair.
 import { byteAt } from '../../../protocol/bytes/big-endian.ts'
 
-/** Other bytes stay as they are, so plain UTF-8 is accepted too. The result may be the argument. */
+/** A lone surrogate becomes U+FFFD. Other bytes stay, so plain UTF-8 is accepted too. The result may be the argument. */
 export function fromModified(bytes: Buffer): Buffer {
   if (!bytes.includes(0xc0) && !bytes.includes(0xed)) return bytes
   const plain = Buffer.allocUnsafe(bytes.length)
@@ -15,6 +15,9 @@ export function fromModified(bytes: Buffer): Buffer {
       plain[end++] = 0xf0 | (code >> 18)
       for (let shift = 12; shift >= 0; shift -= 6) plain[end++] = 0x80 | ((code >> shift) & 0x3f)
       at += 6
+    } else if (isSurrogate(bytes, at)) {
+      end += plain.write('\ufffd', end)
+      at += 3
     } else plain[end++] = byteAt(bytes, at++)
   }
   return plain.subarray(0, end)
@@ -35,6 +38,23 @@ export function toModified(text: string): Buffer {
     bytes[end++] = 0x80 | (code & 0x3f)
   }
   return bytes.subarray(0, end)
+}
+
+/** Whether Java's `readUTF` accepts the range. */
+export function isModified(bytes: Buffer, from: number, end: number): boolean {
+  for (let at = from; at < end; ) {
+    const first = byteAt(bytes, at++)
+    if (first < 0x80) continue
+    if (first < 0xc0 || first >= 0xf0) return false
+    const next = at + (first < 0xe0 ? 1 : 2)
+    while (at < end && byteAt(bytes, at) >> 6 === 2) at++
+    if (at !== next) return false
+  }
+  return true
+}
+
+function isSurrogate(bytes: Buffer, at: number): boolean {
+  return isHalf(bytes, at, 0xa0) || isHalf(bytes, at, 0xb0)
 }
 
 function isHalf(bytes: Buffer, at: number, mark: number): boolean {

@@ -56,7 +56,7 @@ export class Consumer implements Sink {
     return this.#pull ? 1 : Math.min(this.#prefetch, PREFETCH_MAX) - this.#window.size
   }
 
-  deliver(message: QueueMessage, dispatch: Dispatch): void {
+  deliver(message: QueueMessage, dispatch: Dispatch): number {
     const { destination, tag } = dispatch
     const { kind, name } = destination
     if (kind === 'exchange' || kind !== this.#destination?.kind || name !== this.#destination.name) {
@@ -65,7 +65,7 @@ export class Consumer implements Sink {
     }
     if (this.#pull) this.#endPull()
     else this.#window.add(tag)
-    this.#owner.dispatcher.send(this.#encodedId, this.#encodedDestination, message, dispatch)
+    return this.#owner.dispatcher.send(this.#encodedId, this.#encodedDestination, message, dispatch)
   }
 
   ended(refusal: Refusal): void {

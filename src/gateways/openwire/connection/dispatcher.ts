@@ -50,8 +50,8 @@ export class Dispatcher {
     this.#replacesIds = hasFailover && isJava && version >= TEXT_VIEW_VERSION
   }
 
-  /** The consumer id and the destination are encoded. */
-  send(consumerId: Buffer, destination: Buffer, stored: QueueMessage, dispatch: Dispatch): void {
+  /** The consumer id and the destination are encoded. @returns the size of the content */
+  send(consumerId: Buffer, destination: Buffer, stored: QueueMessage, dispatch: Dispatch): number {
     const { agreement, peer } = this.#replies
     const message = stored.format === OPENWIRE_FORMAT ? stored : this.#converted(stored)
     const { body, bodyAt, bodyBytes, bodyEnd, head, headAt, headEnd } = message
@@ -76,6 +76,7 @@ export class Dispatcher {
     peer.output.append(body, bodyAt, bodyEnd)
     peer.output.append(writer.buffer, contentAt, writer.at)
     peer.markDirty()
+    return bodyBytes
   }
 
   /** From `producerId` to `originalTransactionId` of `MESSAGE`. */

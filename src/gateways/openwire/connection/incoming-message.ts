@@ -3,7 +3,8 @@ import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { int64At } from '../../../protocol/bytes/big-endian.ts'
 import { isAscii } from '../../../protocol/bytes/repeated-text.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
-import { Sized, type Typed } from '../../../protocol/jms/typed.ts'
+import type { Typed } from '../../../protocol/jms/typed.ts'
+import { DELAY_PROPERTY, delayOf } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import { skipDestination } from '../codec/destinations.ts'
@@ -19,6 +20,7 @@ import {
   skipHeaders,
   skipProducerId,
 } from '../format/stored-head.ts'
+import { checkHead } from './head-check.ts'
 import { readTransactionId } from './transactions.ts'
 
 const PROPERTIES_BYTES_MAX = 64 * 1024
@@ -57,6 +59,7 @@ export class IncomingMessage implements Sending {
     head.buffer[IS_COMPRESSED_AT] = Number(reader.flag())
     message.format = OPENWIRE_FORMAT
     message.setHead(head.buffer, 0, head.at)
+    checkHead(message)
   }
 
   #readId(reader: Reader): void {
@@ -97,18 +100,9 @@ export class IncomingMessage implements Sending {
     reader.set(buffer, at + bytes, end)
   }
 
-  /** Removes the delay, which must not apply again if a consumer forwards the message. */
   #schedule(properties: Map<string, Typed>): void {
-    if (properties.get(`${SCHEDULED}CRON`) || numberOf(properties.get(`${SCHEDULED}REPEAT`)) !== 0)
-      throw new Refusal(
-        'unsupported',
-        `${SCHEDULED}REPEAT and ${SCHEDULED}CRON are not supported; send each message with ${SCHEDULED}DELAY`,
-      )
-    const delayMs = numberOf(properties.get(`${SCHEDULED}DELAY`))
-    if (!Number.isSafeInteger(delayMs) || delayMs < 0)
-      throw new Refusal('invalid', `${SCHEDULED}DELAY must be a number of milliseconds, got ${delayMs}`)
-    properties.delete(`${SCHEDULED}DELAY`)
-    this.message.delayMs = delayMs
+    this.message.delayMs = delayOf(properties) ?? 0
+    properties.delete(DELAY_PROPERTY)
     this.#head.bytes(encodeMap(properties))
   }
 }
@@ -122,8 +116,4 @@ function isScheduled(reader: Reader): boolean {
     skipValue(reader)
   }
   return false
-}
-
-function numberOf(value: Typed | undefined): number {
-  return value instanceof Sized ? value.value : Number(value ?? 0)
 }

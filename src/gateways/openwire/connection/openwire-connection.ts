@@ -14,6 +14,9 @@ import { Replies, type Token } from './replies.ts'
 
 type ConnectionInfo = ValueOf<typeof CONNECTION_INFO>
 
+/** Seconds for a client without keep-alives. ActiveMQ's client logs in only at its first use. */
+const LOGIN_TICKS_MAX = 60
+
 /** A socket of an OpenWire client. It can log in, log out, and log in again. */
 export class OpenWireConnection extends JmsConnection<Token> {
   readonly #splitter = new Splitter(this.input)
@@ -89,7 +92,8 @@ export class OpenWireConnection extends JmsConnection<Token> {
     const { delayMs, silentMs, version } = agreement
     reader.version = version
     this.#replies = new Replies(this, agreement)
-    this.silentTicksMax = silentMs && Math.ceil((silentMs + delayMs) / 1000)
+    if (silentMs > 0) this.silentTicksMax = Math.ceil((silentMs + delayMs) / 1000)
+    else this.loginTicksMax = LOGIN_TICKS_MAX
     if (this.isFromGroup) return
     this.output.append(offerFor(agreement))
     this.markDirty()

@@ -96,7 +96,7 @@ export class Producers {
           `a message has ${incoming.payloadBytes} bytes, but maxMessageSize is ${settings.maxMessageSize}`,
         )
       incoming.read(type, reader, host.clock)
-      client.send(incoming, token ?? this.#windowAck(producer), transaction)
+      client.send(incoming, token ?? this.#windowAck(producer), transaction, token !== undefined)
     } catch (error) {
       if (!(error instanceof Refusal)) throw error
       if (transaction) transaction.failure ??= error

@@ -1,5 +1,6 @@
 // The content of a message. Compression is zlib's, and in a bytes message follows the original size (4).
 //     text   size (4, -1 for null), modified UTF-8          map, stream   see `primitives.ts`
+import { isUtf8 } from 'node:buffer'
 import { inflateSync } from 'node:zlib'
 import type { JmsBody } from '../../../protocol/jms/content.ts'
 import { fromModified, toModified } from '../codec/modified-utf8.ts'
@@ -11,13 +12,18 @@ import { Writer } from '../codec/writer.ts'
 const INFLATED_BYTES_MAX = 16 * 1024 * 1024
 
 export function decodeBody(type: number, isCompressed: boolean, content: Buffer): JmsBody {
+  let body: JmsBody = { kind: 'bytes', bytes: content }
   try {
     if (!isCompressed || content.length === 0) return decodePlain(type, content)
-    const deflated = content.subarray(type === MESSAGE_TYPES.bytes ? 4 : 0)
-    return decodePlain(type, inflateSync(deflated, { maxOutputLength: INFLATED_BYTES_MAX }))
+    body = {
+      kind: 'bytes',
+      bytes: content.subarray(type === MESSAGE_TYPES.bytes ? 4 : 0),
+      encoding: 'deflate',
+    }
+    return decodePlain(type, inflateSync(body.bytes, { maxOutputLength: INFLATED_BYTES_MAX }))
   } catch {
     // see `JmsFormat`: the consumer gets what the producer has sent
-    return { kind: 'bytes', bytes: content }
+    return body
   }
 }
 
@@ -35,7 +41,7 @@ function decodePlain(type: number, bytes: Buffer): JmsBody {
   const isEmpty = bytes.length === 0
   switch (type) {
     case MESSAGE_TYPES.text:
-      return { kind: 'text', bytes: isEmpty ? bytes : fromModified(reader.slice(Math.max(reader.int(), 0))) }
+      return { kind: 'text', bytes: isEmpty ? bytes : utf8Of(reader.slice(Math.max(reader.int(), 0))) }
     case MESSAGE_TYPES.map:
       return { kind: 'map', entries: isEmpty ? new Map() : new Primitives(reader).map() }
     case MESSAGE_TYPES.stream:
@@ -45,4 +51,9 @@ function decodePlain(type: number, bytes: Buffer): JmsBody {
     default:
       return type === MESSAGE_TYPES.none && isEmpty ? { kind: 'none' } : { kind: 'bytes', bytes }
   }
+}
+
+function utf8Of(modified: Buffer): Buffer {
+  const bytes = fromModified(modified)
+  return isUtf8(bytes) ? bytes : Buffer.from(bytes.toString())
 }

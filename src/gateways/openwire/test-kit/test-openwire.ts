@@ -1,6 +1,6 @@
 import type { TestContext } from 'node:test'
 import type { Gateway } from '../../contract/gateway.ts'
-import { fallbacksOf, TestGateway } from '../../contract/test-kit/test-gateway.ts'
+import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../contract/test-kit/test-gateway.ts'
 import { jmsSettings } from '../../jms/model/settings.ts'
 import type { CONNECTION_INFO } from '../codec/commands.ts'
 import { openWireState } from '../format/openwire-format.ts'
@@ -14,8 +14,8 @@ export class TestOpenWire extends TestGateway {
     settings: fallbacksOf(jmsSettings),
   })
 
-  static open(t: Pick<TestContext, 'after'>): Promise<TestOpenWire> {
-    return new TestOpenWire({ features: [openWireState] }).listen(t)
+  static open(t: Pick<TestContext, 'after'>, options: TestGatewayOptions = {}): Promise<TestOpenWire> {
+    return new TestOpenWire({ ...options, features: [openWireState] }).listen(t)
   }
 
   /** Returns a client that has sent nothing. */

@@ -1,4 +1,5 @@
 // Destinations as all connections write them. `/temp-queue/NAME` has a meaning only within one connection.
+import { parseName, parsePath, unescaped } from '../../../protocol/jms/address.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 
 const PREFIXES = {
@@ -22,18 +23,10 @@ export function destinationOf(address: string): Destination | undefined {
     if (address.startsWith(PREFIXES[kind])) return { kind, name: address.slice(PREFIXES[kind].length) }
   const [known, exchange = '', key = ''] =
     /^\/(?:amq\/queue|reply-queue|exchange\/([^/]*))(?:\/(.*))?$/s.exec(address) ?? []
-  if (known) return { kind: 'exchange', exchange: decoded(exchange), name: decoded(key) }
-  if (address === '' || address.startsWith('/')) return undefined
-  return {
-    kind: address.startsWith('topic://') ? 'topic' : 'queue',
-    name: address.replace(/^(queue|topic):\/\//, ''),
-  }
+  if (known) return { kind: 'exchange', exchange: unescaped(exchange), name: unescaped(key) }
+  return address === '' || address.startsWith('/') ? parsePath(address) : parseName(address)
 }
 
 function encoded(name: string): string {
   return name.replace(/[%/]/g, encodeURIComponent)
-}
-
-function decoded(name: string): string {
-  return name.replace(/%2[5f]/gi, decodeURIComponent)
 }

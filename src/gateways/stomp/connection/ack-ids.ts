@@ -20,11 +20,16 @@ export class AckIds<Holder> {
     this.#peer = peer
   }
 
-  /** @returns the message id if that is usable and unique */
-  add(messageId: string, tag: number, holder: Holder): string {
+  /**
+   * @param isPerDelivery whether a redelivery gets another id, so that a late ACK cannot name it
+   * @returns otherwise the message id, if that is usable and unique
+   */
+  add(messageId: string, tag: number, holder: Holder, isPerDelivery: boolean): string {
     const plain = PLAIN_ID.test(messageId) ? messageId : ''
     // a copy, because a slice would keep the whole head in memory
-    const id = Buffer.from(plain === '' || this.#byId.has(plain) ? `${plain}~${tag}` : plain).toString()
+    const id = Buffer.from(
+      isPerDelivery || plain === '' || this.#byId.has(plain) ? `${plain}~${tag}` : plain,
+    ).toString()
     const entry = { id, tag, holder }
     this.#byId.set(id, entry)
     this.#byTag.set(tag, entry)

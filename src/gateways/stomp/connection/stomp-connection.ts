@@ -49,12 +49,6 @@ export class StompConnection extends JmsConnection<Receipt> {
     }
   }
 
-  /** A fan-out takes a buffer for each subscriber. Without this, the memory budget would close them. */
-  override markDirty(): void {
-    super.markDirty()
-    this.sendIfNearlyFull()
-  }
-
   protected override push(chunk: Buffer): void {
     this.#reader.push(chunk)
   }

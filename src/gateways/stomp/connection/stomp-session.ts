@@ -1,6 +1,7 @@
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
+import { delayOf } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import type { StompReader } from '../codec/frame-reader.ts'
@@ -129,10 +130,8 @@ export class StompSession {
 /** ActiveMQ's `expires` is a time, and RabbitMQ's `expiration` a duration. */
 function readTerms(message: QueueMessage, headers: Headers, nowMs: number): void {
   const expiresMs = integerOf(headers, 'expires')
-  if (headers.has('AMQ_SCHEDULED_CRON') || integerOf(headers, 'AMQ_SCHEDULED_REPEAT', -1))
-    throw new Refusal('unsupported', 'AMQ_SCHEDULED_CRON and AMQ_SCHEDULED_REPEAT are not supported')
   integerOf(headers, 'JMSXGroupSeq', -(2 ** 31))
   message.priority = Math.min(integerOf(headers, 'priority') ?? DEFAULT_PRIORITY, 9)
   message.ttlMs = expiresMs ? Math.max(expiresMs - nowMs, 0) : (integerOf(headers, 'expiration') ?? -1)
-  message.delayMs = integerOf(headers, 'AMQ_SCHEDULED_DELAY') ?? 0
+  message.delayMs = delayOf(headers) ?? 0
 }

@@ -1,4 +1,5 @@
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { encodingOf } from '../../../protocol/jms/content.ts'
 import { plainBodyOf } from '../../../protocol/jms/plain-body.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
@@ -41,19 +42,21 @@ export class Subscriber implements Sink {
     return this.isOpen ? (this.order.prefetch || Number.POSITIVE_INFINITY) - this.consumer.held.count : 0
   }
 
-  deliver(message: QueueMessage, { destination, expiresMs, redeliveries, tag }: Dispatch): void {
+  deliver(message: QueueMessage, { destination, expiresMs, redeliveries, tag }: Dispatch): number {
     const { addresses, client, writer } = this.#owner
     const format = client.parts.broker.hosts.formats.jms(message.format)
     const body = format.bodyOf(message)
     const head = message.format === stompFormat.id ? undefined : format.headOf(message)
     const { bytes, contentType } = plainBodyOf(body, head?.contentType)
     // Spring would not convert JSON that is labelled as plain text
-    const typed = head && body.kind !== 'text' ? { ...head, contentType } : head
+    const typed =
+      head && body.kind !== 'text' ? { ...head, contentType, contentEncoding: encodingOf(head, body) } : head
     const own = typed ? convertedLines(typed, `ID:${message.storedMs}-${message.id}`) : storedLines(message)
     let lines = `${this.#line}${addresses.lineOf(destination)}expires:${expiresMs}\n`
     if (redeliveries > 0) lines += `redelivered:true\nJMSXDeliveryCount:${redeliveries + 1}\n`
     if (body.kind !== 'text' || bytes.includes(0)) lines += `content-length:${bytes.length}\n`
     writer.write('MESSAGE', lines + (this.order.isPresettled ? own : this.#withAckId(own, tag)), bytes)
+    return bytes.length
   }
 
   ended(refusal: Refusal): void {
@@ -83,7 +86,9 @@ export class Subscriber implements Sink {
     const end = lines.indexOf('\n')
     const messageId = unescaped(lines.slice('message-id:'.length, end))
     // the ACK of a browser must not name the message of another subscription
-    const id = this.order.isBrowser ? `${messageId}~${tag}` : ackIds.add(messageId, tag, this)
+    const id = this.order.isBrowser
+      ? `${messageId}~${tag}`
+      : ackIds.add(messageId, tag, this, writer.version === '1.2')
     return writer.version === '1.2'
       ? lineOf('ack', id) + lines
       : lineOf('message-id', id) + lines.slice(end + 1)
