@@ -13,11 +13,19 @@ import type { Greeting } from './model/requests.ts'
 
 const HANDSHAKE_TICKS_MAX = 10
 
+interface FrameSplitter {
+  readonly restBytes: number
+  push(chunk: Buffer): void
+  hold(): void
+  clear(): void
+}
+
 /** The login, the timeouts and the end of a connection. A subclass has the frames, and calls `start` in its constructor. */
 export abstract class JmsConnection<Token> extends PeerConnection implements ClientPeer<Token> {
   /** Set from the login on. */
   client: JmsClient<Token> | undefined
   readonly parts: JmsParts
+  protected abstract readonly splitter: FrameSplitter
   protected readonly socket: Connection
   /** Seconds that the client may be silent. 0: any time. Undefined: the handshake has a fixed time. */
   protected silentTicksMax: number | undefined
@@ -34,9 +42,6 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
   }
 
   abstract answer(tokens: readonly Token[], refusal: Refusal | undefined): void
-
-  /** As `PeerConnection.received`. */
-  protected abstract push(chunk: Buffer): void
 
   /** As `PeerConnection.handleNext`. An error goes to `fail`. */
   protected abstract handleFrame(): boolean
@@ -158,7 +163,19 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
   protected override received(chunk: Buffer): void {
     if (this.isOver) return
     if (this.silentTicksMax !== undefined) this.#lateTicks = 0
-    this.push(chunk)
+    this.splitter.push(chunk)
+  }
+
+  protected override get restBytes(): number {
+    return this.splitter.restBytes
+  }
+
+  protected override keepRest(): void {
+    this.splitter.hold()
+  }
+
+  protected override dropRest(): void {
+    this.splitter.clear()
   }
 
   protected override handleNext(): boolean {

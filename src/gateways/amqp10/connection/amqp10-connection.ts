@@ -25,7 +25,7 @@ const BEAT_MS_MAX = 3_600_000
 export class Amqp10Connection extends JmsConnection<Token> {
   readonly #settings: Amqp10Settings
   readonly #memory = new ContentMemory(this.input)
-  readonly #frames = new FrameReader(this.#memory)
+  protected readonly splitter: FrameReader = new FrameReader(this.#memory)
   readonly #wire = new Wire(this)
   readonly #sessions = new Map<number, Session>()
   #state: Handshake | Container
@@ -35,7 +35,7 @@ export class Amqp10Connection extends JmsConnection<Token> {
   constructor(link: PeerLink, parts: JmsParts, settings: Amqp10Settings) {
     super(link, parts)
     this.#settings = settings
-    this.#frames.bytesMax = FIRST_FRAME_BYTES_MAX
+    this.splitter.bytesMax = FIRST_FRAME_BYTES_MAX
     // the other group has sent all that precedes `open`
     this.#wire.isMuted = this.isFromGroup
     this.#state = new Handshake({
@@ -72,10 +72,6 @@ export class Amqp10Connection extends JmsConnection<Token> {
     return super.isHeldBack || this.isStalled
   }
 
-  protected override get restBytes(): number {
-    return this.#frames.restBytes
-  }
-
   /** A client holds memory if it stops within a large message, in either direction. */
   protected override waitsForPeer(): boolean {
     if (super.waitsForPeer()) return true
@@ -83,14 +79,6 @@ export class Amqp10Connection extends JmsConnection<Token> {
       !this.isHeldBack &&
       (this.#memory.expectedBytes > 0 || [...this.#sessions.values()].some((each) => each.awaitsWindow))
     )
-  }
-
-  protected override keepRest(): void {
-    this.#frames.hold()
-  }
-
-  protected override dropRest(): void {
-    this.#frames.clear()
   }
 
   protected override closed(): void {
@@ -101,12 +89,8 @@ export class Amqp10Connection extends JmsConnection<Token> {
     this.parts.turn.addWork(() => this.#releaseSessions())
   }
 
-  protected push(chunk: Buffer): void {
-    this.#frames.push(chunk)
-  }
-
   protected handleFrame(): boolean {
-    const frames = this.#frames
+    const frames = this.splitter
     frames.body = NO_ITEMS
     if (this.isStalled || !frames.next()) return false
     this.countRequest(frames.body.end - frames.body.at)
@@ -159,7 +143,7 @@ export class Amqp10Connection extends JmsConnection<Token> {
   ): Promise<void> {
     const heartbeatSeconds = this.#settings.amqpHeartbeatSeconds
     const client = await this.enter(login, { ...greeting, mechanism, heartbeatSeconds }, () =>
-      Buffer.concat([...frames, this.#frames.unread()]),
+      Buffer.concat([...frames, this.splitter.unread()]),
     )
     if (!client || this.isOver) return
     if (greeting.host !== undefined && greeting.host !== client.host.name)
@@ -172,7 +156,7 @@ export class Amqp10Connection extends JmsConnection<Token> {
       lastTransactionId: 0,
       hold: this.hold.bind(this),
     }
-    this.#frames.bytesMax = FRAME_BYTES_MAX
+    this.splitter.bytesMax = FRAME_BYTES_MAX
     this.#wire.frameBytesMax = frameBytesMax
     this.#channelMax = this.#settings.amqpChannelsMax
     // §2.4.5: a peer announces half of its real timeout

@@ -108,10 +108,9 @@ export class ConsumerLink extends Link implements Sink {
 
   #consume(): Promise<void> | undefined {
     const order = this.#order as ConsumerOrder
-    const start = (): undefined => {
+    return this.client.whenPrepared(order, () => {
       this.#consumer = this.client.consume(order, this)
-    }
-    return this.client.prepare(order)?.then(start) ?? start()
+    })
   }
 
   async #consumeLate(): Promise<void> {

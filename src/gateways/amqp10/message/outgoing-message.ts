@@ -1,6 +1,7 @@
 import type { JmsFormat } from '../../../broker/exchanges/model/jms-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_PRIORITY, encodingOf, type JmsBody, type JmsHead } from '../../../protocol/jms/content.ts'
+import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, Reader } from '../codec/reader.ts'
@@ -39,7 +40,8 @@ export function writeConverted(
   writer.map(D.messageAnnotations).symbol(BODY_KIND).int8(T.byte, BODY_KINDS.indexOf(body.kind))
   writer.symbol(DESTINATION_KIND).int8(T.byte, kindCodeOf(dispatch.destination))
   if (head.replyTo) writer.symbol(REPLY_KIND).int8(T.byte, kindCodeOf(head.replyTo))
-  writeProperties(writer.end(), head, body, dispatch)
+  writeId(writer.end().list(D.properties), head.messageId ?? fallbackIdOf(message))
+  writeProperties(writer, head, body, dispatch)
   if (head.properties.size > 0) writeEntries(writer.map(D.applicationProperties), head.properties).end()
   return writeBody(writer, body)
 }
@@ -90,6 +92,7 @@ function writeChanged(
   writer.end().raw(message.head, applicationAt, message.headEnd)
 }
 
+/** The fields after `message-id`. */
 function writeProperties(
   writer: Writer,
   head: JmsHead,
@@ -97,7 +100,7 @@ function writeProperties(
   { destination, expiresMs }: Dispatch,
 ): void {
   const contentType = body.kind === 'object' ? JAVA_OBJECT : head.contentType
-  writeId(writer.list(D.properties), head.messageId).null().text(addressOf(destination))
+  writer.null().text(addressOf(destination))
   writer.text(head.type).text(head.replyTo && addressOf(head.replyTo))
   writeId(writer, head.correlationId)
     .symbol(asSymbol(contentType))

@@ -84,10 +84,12 @@ export class JmsClient<Token> extends HostSession<Token> {
     if (this.transactions.delete(transaction)) transaction.end(false)
   }
 
-  /** If this returns a promise, wait for it before `consume`: the topics may be on other brokers. */
-  prepare({ destinations }: ConsumerOrder): Promise<unknown> | undefined {
+  /** Calls `open` when `consume` can follow: the topics may be on other brokers. @returns a promise if that is later */
+  whenPrepared({ destinations }: ConsumerOrder, open: () => void): Promise<void> | undefined {
     const waits = destinations.flatMap((each) => this.host.bindings.prepare(bindingOf(each, '')) ?? [])
-    return waits.length > 0 ? Promise.all(waits) : undefined
+    if (waits.length > 0) return Promise.all(waits).then(open)
+    open()
+    return undefined
   }
 
   /** Deliveries can precede the next answer. That waits for a durable subscription as for a persistent send. */

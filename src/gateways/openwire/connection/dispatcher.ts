@@ -1,6 +1,7 @@
 import type { JmsFormat } from '../../../broker/exchanges/model/jms-format.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { byteAt, putInt32 } from '../../../protocol/bytes/big-endian.ts'
+import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
 import { MESSAGE_DISPATCH } from '../codec/commands.ts'
 import { NO_BYTES, Reader } from '../codec/reader.ts'
@@ -116,7 +117,7 @@ export class Dispatcher {
     const format = this.#formats.jms(stored.format)
     const [head, body] = [format.headOf(stored), format.bodyOf(stored)]
     const content = encodeBody(body)
-    const messageId = head.messageId ?? `ID:ternmq-${stored.storedMs}-${stored.id}`
+    const messageId = head.messageId ?? fallbackIdOf(stored)
     const message = new QueueMessage()
     message.storedMs = stored.storedMs
     message.setHead(encodeHead(MESSAGE_TYPES[body.kind], content !== undefined, { ...head, messageId }))

@@ -19,7 +19,7 @@ const LOGIN_TICKS_MAX = 60
 
 /** A socket of an OpenWire client. It can log in, log out, and log in again. */
 export class OpenWireConnection extends JmsConnection<Token> {
-  readonly #splitter = new Splitter(this.input)
+  protected readonly splitter: Splitter = new Splitter(this.input)
   #replies: Replies | undefined
   #state: ClientState | undefined
   /** The client's `WireFormatInfo`, for another group. */
@@ -37,24 +37,8 @@ export class OpenWireConnection extends JmsConnection<Token> {
     for (const token of tokens) this.#replies?.answer(token, refusal)
   }
 
-  protected get restBytes(): number {
-    return this.#splitter.restBytes
-  }
-
-  protected push(chunk: Buffer): void {
-    this.#splitter.push(chunk)
-  }
-
-  protected override keepRest(): void {
-    this.#splitter.hold()
-  }
-
-  protected override dropRest(): void {
-    this.#splitter.clear()
-  }
-
   protected handleFrame(): boolean {
-    const splitter = this.#splitter
+    const splitter = this.splitter
     const { reader } = splitter
     // the limit must not change within a frame
     if (splitter.restBytes === 0)
@@ -85,7 +69,7 @@ export class OpenWireConnection extends JmsConnection<Token> {
   }
 
   #negotiate(): void {
-    const { reader } = this.#splitter
+    const { reader } = this.splitter
     this.#firstFrame = Buffer.from(reader.buffer.subarray(reader.at - 4, reader.end))
     this.countMemory(this.#firstFrame.length)
     const agreement = agree(reader.byte(), reader)
@@ -100,7 +84,7 @@ export class OpenWireConnection extends JmsConnection<Token> {
   }
 
   #handle(type: number, replies: Replies): void {
-    const { cutBytes, reader } = this.#splitter
+    const { cutBytes, reader } = this.splitter
     const { at } = reader
     const commandId = reader.int()
     const token = reader.flag() ? commandId : undefined
@@ -127,7 +111,7 @@ export class OpenWireConnection extends JmsConnection<Token> {
         Buffer.concat([
           this.#firstFrame,
           frameOf(agreement.version, CONNECTION_INFO, info),
-          this.#splitter.unread(),
+          this.splitter.unread(),
         ]),
       )
       if (!client) return

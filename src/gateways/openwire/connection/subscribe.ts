@@ -27,13 +27,11 @@ export function subscribe(state: ClientState, info: ConsumerInfo, token: Token |
     return
   }
   const order = orderOf(info)
-  const open = (): void => {
+  const opening = client.whenPrepared(order, () => {
     consumers.add(consumerId, () => new Consumer(state, consumerId, order))
     client.confirm(token)
-  }
-  const prepared = client.prepare(order)
-  if (prepared) void client.peer.exclusive(prepared.then(open).catch((error) => client.refuse(token, error)))
-  else open()
+  })
+  if (opening) void client.peer.exclusive(opening.catch((error) => client.refuse(token, error)))
 }
 
 function orderOf(info: ConsumerInfo): ConsumerOrder {

@@ -17,7 +17,7 @@ const HEAD_BYTES_MAX = 64 * 1024
 /** A connection of a STOMP client. Each refusal ends it, after the receipts of the earlier frames. */
 export class StompConnection extends JmsConnection<Receipt> {
   readonly #settings: StompSettings
-  readonly #reader = new StompReader(this.input)
+  protected readonly splitter: StompReader = new StompReader(this.input)
   readonly #writer = new StompWriter(this)
   #session: StompSession | undefined
   #refusedReceipt: string | undefined
@@ -49,17 +49,13 @@ export class StompConnection extends JmsConnection<Receipt> {
     }
   }
 
-  protected override push(chunk: Buffer): void {
-    this.#reader.push(chunk)
-  }
-
   protected override handleFrame(): boolean {
     const { client } = this
     try {
       if (!client?.hasRefused) return this.#readFrame()
     } catch (error) {
       if (!client) throw error
-      client.refuse(this.#reader.headers.get('receipt'), error)
+      client.refuse(this.splitter.headers.get('receipt'), error)
     }
     client.window.close()
     this.dropRest()
@@ -81,24 +77,12 @@ export class StompConnection extends JmsConnection<Receipt> {
       this.#writer.beat()
   }
 
-  protected override get restBytes(): number {
-    return this.#reader.restBytes
-  }
-
-  protected override keepRest(): void {
-    this.#reader.hold()
-  }
-
-  protected override dropRest(): void {
-    this.#reader.clear()
-  }
-
   get #isUpgraded(): boolean {
     return this.socket instanceof OptionalWebSocket && this.socket.isUpgraded
   }
 
   #readFrame(): boolean {
-    const reader = this.#reader
+    const reader = this.splitter
     const isComplete = reader.next()
     const headBytes = isComplete ? 0 : 2 * reader.headBytes + reader.headers.size * entryBytes('')
     if (headBytes !== this.#headBytes) this.countMemory(headBytes - this.#headBytes)
@@ -115,7 +99,7 @@ export class StompConnection extends JmsConnection<Receipt> {
   }
 
   async #connect(headers: Headers): Promise<void> {
-    const [reader, writer] = [this.#reader, this.#writer]
+    const [reader, writer] = [this.splitter, this.#writer]
     writer.isWebSocket = this.isFromGroup ? flagOf(headers, WEB_SOCKET_HEADER) === true : this.#isUpgraded
     const { greeting, proof, receiveMs, sendMs, version } = termsOf(headers, this.socket.tls, this.#settings)
     const client = await this.enter(await this.logIn(proof), greeting, () =>

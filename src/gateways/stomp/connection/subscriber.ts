@@ -3,6 +3,7 @@ import { encodingOf } from '../../../protocol/jms/content.ts'
 import { plainBodyOf } from '../../../protocol/jms/plain-body.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
+import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
 import type { Refusal } from '../../jms/model/refusal.ts'
 import type { Dispatch, Sink, Verdict } from '../../jms/model/requests.ts'
 import type { StompWriter } from '../codec/frame-writer.ts'
@@ -51,7 +52,7 @@ export class Subscriber implements Sink {
     // Spring would not convert JSON that is labelled as plain text
     const typed =
       head && body.kind !== 'text' ? { ...head, contentType, contentEncoding: encodingOf(head, body) } : head
-    const own = typed ? convertedLines(typed, `ID:${message.storedMs}-${message.id}`) : storedLines(message)
+    const own = typed ? convertedLines(typed, fallbackIdOf(message)) : storedLines(message)
     let lines = `${this.#line}${addresses.lineOf(destination)}expires:${expiresMs}\n`
     if (redeliveries > 0) lines += `redelivered:true\nJMSXDeliveryCount:${redeliveries + 1}\n`
     if (body.kind !== 'text' || bytes.includes(0)) lines += `content-length:${bytes.length}\n`

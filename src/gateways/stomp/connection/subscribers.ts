@@ -34,9 +34,7 @@ export class Subscribers {
     if (this.#byId.get(order.tag)?.isOpen)
       throw new Refusal('invalid', 'the id of the subscription is in use')
     this.#prepareQueues(order, flagOf(headers, 'auto-delete') ?? false)
-    const prepared = this.client.prepare(order)
-    if (!prepared) this.#open(order)
-    return prepared?.then(() => this.#open(order))
+    return this.client.whenPrepared(order, () => this.#open(order))
   }
 
   /** RabbitMQ's clients get replies without SUBSCRIBE. That of an ActiveMQ client replaces this subscription. */
