@@ -1,4 +1,5 @@
 // Values and operators of JMS selectors (JMS 3.1, §3.8.1).
+import { MqError } from '../../base/errors.ts'
 import type { JmsHead } from '../jms/content.ts'
 import { Sized, type Typed } from '../jms/typed.ts'
 
@@ -19,7 +20,12 @@ const HEADERS = new Map(
   }),
 )
 
+/** ActiveMQ's selectors have these. As properties, they would silently match nothing. */
+const OTHER_HEADERS = /^JMS(Destination|ReplyTo|Expiration|Redelivered|DeliveryTime|XDeliveryCount)$/
+
+/** @throws MqError subscriptionParseFailed */
 export function readerOf(name: string): Evaluate {
+  if (OTHER_HEADERS.test(name)) throw new MqError('subscriptionParseFailed', `a selector cannot use ${name}`)
   return HEADERS.get(name) ?? (({ properties }) => plain(properties.get(name) ?? null))
 }
 

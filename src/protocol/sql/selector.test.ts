@@ -118,6 +118,10 @@ describe('a JMS selector', () => {
       )
   })
 
+  it('refuses the headers that it cannot read', () => {
+    assert.throws(() => compileSelector('JMSRedelivered = FALSE'), /cannot use JMSRedelivered/)
+  })
+
   it('matches LIKE as a regular expression does', () => {
     const random = new SeededRandom(1)
     const draw = (letters: string) =>
