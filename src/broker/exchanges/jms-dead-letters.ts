@@ -2,7 +2,7 @@ import type { Queue } from '../queues/model/queue.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
 import type { DeathReason } from '../queues/model/queue-rules.ts'
 import { OPERATOR } from './model/clients.ts'
-import { JMS_ARGUMENT } from './model/jms-format.ts'
+import { JMS_ARGUMENT, ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from './model/jms-format.ts'
 import type { HeaderValue } from './model/message-format.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT } from './rules/jms-rules.ts'
 import type { VirtualHost } from './virtual-host.ts'
@@ -41,7 +41,7 @@ export function originOf(
 ): Record<string, HeaderValue> {
   return Object.fromEntries([
     ['dlqDeliveryFailureCause', CAUSES[reason]],
-    ['_AMQ_ORIG_ADDRESS', message.key],
-    ['_AMQ_ORIG_QUEUE', queue.name],
+    [ORIGINAL_ADDRESS, message.key],
+    [ORIGINAL_QUEUE, queue.name],
   ])
 }

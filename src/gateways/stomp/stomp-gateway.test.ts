@@ -27,7 +27,7 @@ describe('STOMP messages', () => {
     sender.publish(Q, ['high'], { priority: 200 })
     sender.publish(Q, ['dropped'], { expiration: 500 })
     sender.publish(Q, ['dead'], { expires: stomp.clock.nowMs() + 500, persistent: 'true' })
-    sender.publish(Q, ['late'], { AMQ_SCHEDULED_DELAY: 5000 })
+    sender.publish(Q, ['late'], { AMQ_SCHEDULED_DELAY: 5000, expiration: 4000 })
     await stomp.pass(2)
     const client = await stomp.subscriber(Q)
     await stomp.expect(client, 'high', 'usual', 'low')

@@ -141,7 +141,7 @@ record JmsChecks(ConnectionFactory factory) {
                 expect(consumer, "poison");
                 jms.session.rollback();
             }
-            expect(dead, "poison");
+            if (expect(dead, "poison") instanceof org.apache.activemq.command.Message own) equal(own.getOriginalDestination(), queue);
         }
     }
 

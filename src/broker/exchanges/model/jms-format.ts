@@ -8,6 +8,10 @@ export const JMS_ARGUMENT = 'x-jms'
 /** The broker names these queues. */
 export const OWN_QUEUE = /^jms\.(temp-queue|temp-topic|durable|shared|subscriber)\./
 
+/** Properties of a dead letter. */
+export const ORIGINAL_ADDRESS = '_AMQ_ORIG_ADDRESS'
+export const ORIGINAL_QUEUE = '_AMQ_ORIG_QUEUE'
+
 /** Arguments of a binding. It skips messages that fail the selector, and those with this `QueueMessage.origin`. */
 export const SELECTOR_ARGUMENT = 'x-jms-selector'
 export const NO_LOCAL_ARGUMENT = 'x-jms-no-local'

@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
-import { DELAY_PROPERTY, delayOf } from '../../jms/model/delay.ts'
+import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, type Reader, undecodable } from '../codec/reader.ts'
@@ -59,6 +59,10 @@ export class IncomingMessage implements Sending {
     // the time to live does not depend on the clock of the client
     if (ttlMs > 0) message.ttlMs = spanOf(ttlMs)
     else message.ttlMs = expiresMs > 0 ? spanOf(expiresMs - nowMs) : -1
+    const delayMs = sections.application.hasMore ? delayOf(sections) : undefined
+    if (delayMs === undefined) return this
+    message.setHead(headWithout(message, new Set([DELAY_PROPERTY])).end().bytes)
+    schedule(message, delayMs)
     return this
   }
 
@@ -71,9 +75,7 @@ export class IncomingMessage implements Sending {
   /** Sets the delay. @returns the kind of the destination */
   #readAnnotations(sections: Sections, nowMs: number): number {
     const { annotations } = sections
-    let delayMs = sections.application.hasMore ? delayOf(sections) : undefined
-    if (delayMs !== undefined)
-      this.message.setHead(headWithout(this.message, new Set([DELAY_PROPERTY])).end().bytes)
+    let delayMs = 0
     let kindCode = -1
     while (annotations.hasMore) {
       const at = annotations.pass(annotations.plainCode())
@@ -84,7 +86,7 @@ export class IncomingMessage implements Sending {
       else if (annotations.hasPassed(at, 'x-opt-delivery-delay')) delayMs = annotations.integer()
       else annotations.skip()
     }
-    this.message.delayMs = spanOf(delayMs ?? 0)
+    this.message.delayMs = spanOf(delayMs)
     return kindCode
   }
 

@@ -35,7 +35,7 @@ export class Destinations {
     const { kind, name } = destination
     if (kind === 'queue') {
       if (isDirectReplyKey(name)) return
-      if (!permit.login.may('write', host.name, name)) permit.toPublish('', name)
+      if (!permit.login.may('write', host.name, 'amq.default')) permit.require('write', 'queue', name)
       this.queueOf(name)
     } else if (isTemporary(destination)) this.#temporary(destination)
     else {
@@ -68,7 +68,7 @@ export class Destinations {
     if (known) return known
     const topic = virtualTopicOf(name)
     if (OWN_QUEUE.test(name) || name.startsWith('amq.'))
-      throw new Refusal('destination', `the queue ${name} does not exist`)
+      throw new Refusal('destination', `the queue ${name} does not exist, and its prefix is reserved`)
     if (name === '' || (!topic && hasWildcard(name)))
       throw new Refusal('destination', `'${name}' is not the name of one queue`)
     permit.require('configure', 'queue', name)

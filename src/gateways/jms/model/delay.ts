@@ -1,3 +1,4 @@
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { Sized, type Typed } from '../../../protocol/jms/typed.ts'
 import { Refusal } from './refusal.ts'
 
@@ -17,6 +18,12 @@ export function delayOf(properties: { get(name: string): Typed | undefined }): n
   if (!Number.isSafeInteger(delayMs) || delayMs < 0)
     throw new Refusal('invalid', `${DELAY_PROPERTY} must be a whole number of milliseconds, at least 0`)
   return delayMs
+}
+
+/** Applies a result of `delayOf`. As in ActiveMQ, the time to live then begins when the message is due. */
+export function schedule(message: QueueMessage, delayMs = 0): void {
+  message.delayMs = delayMs
+  if (message.ttlMs >= 0) message.ttlMs += delayMs
 }
 
 function numberOf(value: Typed): number {

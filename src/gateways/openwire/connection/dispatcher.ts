@@ -4,6 +4,7 @@ import { byteAt, putInt32 } from '../../../protocol/bytes/big-endian.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
 import { MESSAGE_DISPATCH } from '../codec/commands.ts'
+import { writeDestinations } from '../codec/destinations.ts'
 import { NO_BYTES, Reader } from '../codec/reader.ts'
 import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
@@ -14,6 +15,7 @@ import {
   ID_AT,
   IS_COMPRESSED_AT,
   OPENWIRE_FORMAT,
+  originalDestinationsOf,
   readMessageId,
   skipHeaders,
   skipProducerId,
@@ -59,7 +61,7 @@ export class Dispatcher {
     writer.reset(agreement.version).int(0).byte(MESSAGE_DISPATCH.type).zeros(COMMAND_BYTES)
     writer.raw(consumerId).raw(destination).type(byteAt(head, headAt)).zeros(COMMAND_BYTES)
     reader.set(head, headAt + ID_AT, headEnd)
-    this.#writeIds(destination, dispatch.tag)
+    this.#writeIds(message, destination, dispatch.tag)
     const headersAt = reader.at
     const expirationAt = skipHeaders(reader)
     writer
@@ -81,7 +83,7 @@ export class Dispatcher {
   }
 
   /** From `producerId` to `originalTransactionId` of `MESSAGE`. */
-  #writeIds(destination: Buffer, tag: number): void {
+  #writeIds(message: QueueMessage, destination: Buffer, tag: number): void {
     const { encodedProducerId } = this.#ids
     const { at: idAt, buffer: head } = reader
     reader.skipString()
@@ -90,7 +92,8 @@ export class Dispatcher {
     const sequenceAt = reader.skip(8)
     if (isOwn) writer.raw(head, producerAt, sequenceAt)
     else writer.raw(encodedProducerId)
-    writer.raw(destination).zeros(2).type(ID_TYPES.message)
+    writeDestinations(writer.raw(destination).flag(false), originalDestinationsOf(message))
+    writer.type(ID_TYPES.message)
     if (isOwn && this.#replacesIds) writer.string(readMessageId(reader.set(head, idAt, reader.end)))
     else if (writer.version >= TEXT_VIEW_VERSION) writer.raw(head, idAt, producerAt)
     if (isOwn && !this.#replacesIds) writer.raw(head, producerAt, reader.at)

@@ -4,7 +4,7 @@ import { int64At } from '../../../protocol/bytes/big-endian.ts'
 import { isAscii } from '../../../protocol/bytes/repeated-text.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 import type { Typed } from '../../../protocol/jms/typed.ts'
-import { DELAY_PROPERTY, delayOf } from '../../jms/model/delay.ts'
+import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import { skipDestination } from '../codec/destinations.ts'
@@ -101,7 +101,7 @@ export class IncomingMessage implements Sending {
   }
 
   #schedule(properties: Map<string, Typed>): void {
-    this.message.delayMs = delayOf(properties) ?? 0
+    schedule(this.message, delayOf(properties))
     properties.delete(DELAY_PROPERTY)
     this.#head.bytes(encodeMap(properties))
   }

@@ -4,8 +4,11 @@
 //     group id, group sequence (4), correlation id, is persistent (1), expiration (8), priority (1), reply destination,
 //     timestamp (8), JMS type, properties
 // The body is the content as it was sent.
+
+import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { JmsHead } from '../../../protocol/jms/content.ts'
+import type { Destination } from '../../../protocol/jms/destination.ts'
 import { readDestinations, skipDestination, writeDestinations } from '../codec/destinations.ts'
 import { encodeMap, Primitives } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
@@ -17,6 +20,9 @@ export const OPENWIRE_FORMAT = 3
 export const HAS_CONTENT_AT = 1
 export const IS_COMPRESSED_AT = 2
 export const ID_AT = 3
+
+/** The properties that the broker adds to a dead letter make its head larger than this. */
+const DEAD_HEAD_BYTES_MIN = 128
 
 /** Checks the fields from the group id to the JMS type. @returns where the expiration is */
 export function skipHeaders(reader: Reader): number {
@@ -71,6 +77,17 @@ export function decodeHead({ head, headAt, headEnd }: QueueMessage): JmsHead {
     type: reader.string(),
     properties: reader.flag() && reader.int() > 0 ? new Primitives(reader).map() : new Map(),
   }
+}
+
+/** Where a dead letter was sent. Empty for other messages. */
+export function originalDestinationsOf(message: QueueMessage): Destination[] {
+  const { head, headAt, headEnd } = message
+  if (headEnd - headAt < DEAD_HEAD_BYTES_MIN || !head.subarray(headAt, headEnd).includes(ORIGINAL_ADDRESS))
+    return []
+  const { properties } = decodeHead(message)
+  const name = properties.get(ORIGINAL_ADDRESS)
+  if (typeof name !== 'string' || name.trim() === '') return []
+  return [{ kind: name === properties.get(ORIGINAL_QUEUE) ? 'queue' : 'topic', name }]
 }
 
 /** For a message of another protocol. */

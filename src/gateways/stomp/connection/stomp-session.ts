@@ -1,7 +1,7 @@
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
-import { delayOf } from '../../jms/model/delay.ts'
+import { delayOf, schedule } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import type { StompReader } from '../codec/frame-reader.ts'
@@ -133,5 +133,5 @@ function readTerms(message: QueueMessage, headers: Headers, nowMs: number): void
   integerOf(headers, 'JMSXGroupSeq', -(2 ** 31))
   message.priority = Math.min(integerOf(headers, 'priority') ?? DEFAULT_PRIORITY, 9)
   message.ttlMs = expiresMs ? Math.max(expiresMs - nowMs, 0) : (integerOf(headers, 'expiration') ?? -1)
-  message.delayMs = delayOf(headers) ?? 0
+  schedule(message, delayOf(headers))
 }
