@@ -161,11 +161,11 @@ describe('all pages', () => {
   })
 
   it('list the layers and their imports as in tsconfig.json', () => {
-    const rows = [...read('CONTRIBUTING.md').matchAll(/^\| `([a-z/]+)` \|[^|]*\|([^|]*)\|$/gm)]
+    const rows = [...read('CONTRIBUTING.md').matchAll(/^\| `([a-z\d/]+)` \|[^|]*\|([^|]*)\|$/gm)]
     const named = Object.fromEntries(
       rows.map(([, layer = '', below = '']) => [
         layer,
-        [...below.matchAll(/`([a-z/]+)`/g)].map(([, each]) => each),
+        [...below.matchAll(/`([a-z\d/]+)`/g)].map(([, each]) => each),
       ]),
     )
     for (const [layer, below] of Object.entries(named)) {

@@ -29,6 +29,8 @@ describe('the rules of JMS, through STOMP', () => {
     sender.publish(T, 'a')
     for (const address of ['/exchange/missing/k', T + 'é'.repeat(200)])
       assert.match((await stomp.subscriber(address, DURABLE, CLIENT)).take().join(), /^ERROR/)
+    stomp.test.broker.hosts.put('/', { limits: { 'max-queues': 0 } })
+    await stomp.expect(await stomp.subscriber(`${T}2`, DURABLE, CLIENT), 'ERROR resource', 'closed')
     await stomp.expect(await stomp.subscriber(T, DURABLE, CLIENT), 'a')
   })
 
@@ -77,7 +79,8 @@ describe('the rules of JMS, through STOMP', () => {
     const client = await stomp.subscriber('q', { ack: 'client' })
     client.publish('q', 'ab')
     await stomp.expect(client, ...'ab')
-    const id = client.headersOf('a').ack
+    // many applications use this header also in 1.2
+    const id = client.headersOf('a')['message-id']
     client.send('NACK', { id })
     await stomp.expect(client, 'a')
     client.send('ACK', { id })

@@ -46,7 +46,7 @@ export class DelayedSends {
     // in a queue, a waiting consumer would still get it
     engine.moving(() => {
       const holders = route.queues.filter((queue) => !engine.deadLetter(queue, message, 'expired'))
-      if (holders.length > 0) engine.publish(message, holders)
+      if (holders.length > 0) engine.beyondLimits(() => engine.publish(message, holders))
     })
     return ROUTED
   }

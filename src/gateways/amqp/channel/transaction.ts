@@ -1,10 +1,8 @@
+import { TRANSACTION_BYTES_MAX } from '../../../broker/exchanges/host-publisher.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import type { RouteFinder } from '../../../broker/exchanges/route-finder.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
-
-/** The engine stores a transaction at once, and takes this much and one more message. */
-const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024
 
 /** An estimate of the objects of a message or a method that waits. */
 export const KEPT_ITEM_BYTES = 256

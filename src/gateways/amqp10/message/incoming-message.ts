@@ -62,7 +62,7 @@ export class IncomingMessage implements Sending {
     const delayMs = sections.application.hasMore ? delayOf(sections) : undefined
     if (delayMs === undefined) return this
     message.setHead(headWithout(message, new Set([DELAY_PROPERTY])).end().bytes)
-    schedule(message, delayMs)
+    if (message.delayMs === 0) schedule(message, delayMs)
     return this
   }
 

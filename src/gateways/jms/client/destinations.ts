@@ -111,13 +111,8 @@ export class Destinations {
     bindings: readonly Binding[] = [],
   ): Queue {
     const session = this.#session
-    const { host, parts, permit } = session
-    const { jmsQueuesMax } = parts.settings
-    if (host.queues.count >= jmsQueuesMax)
-      throw new Refusal(
-        'resource',
-        `cannot create ${name}: the virtual host has reached jmsQueuesMax (${jmsQueuesMax})`,
-      )
+    const { host, permit } = session
+    this.checkRoom(name)
     const flags = {
       isDurable: lifetime === 'durable',
       isExclusive: lifetime === 'connection',
@@ -137,6 +132,17 @@ export class Destinations {
     }
     if (flags.isDurable) permit.audit('queue.declare', subjectOf('queue', name))
     return queue
+  }
+
+  /** @param replaced queues that are deleted first */
+  checkRoom(name: string, replaced = 0): void {
+    const { host, parts } = this.#session
+    const limit = Math.min(parts.settings.jmsQueuesMax, host.state.limitOf('max-queues'))
+    if (host.queues.count - replaced >= limit)
+      throw new Refusal(
+        'resource',
+        `cannot create ${name}: the virtual host has reached jmsQueuesMax or max-queues (${limit})`,
+      )
   }
 
   #temporary(destination: Destination): Queue {

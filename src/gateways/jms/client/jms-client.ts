@@ -108,7 +108,7 @@ export class JmsClient<Token> extends HostSession<Token> {
 
   /** Called when a producer is closed, and repeats nothing any more. */
   forgetProducer(producer: string): void {
-    this.parts.broker.jms.marks.delete(producer)
+    if (this.parts.broker.queues.isServing) this.parts.broker.jms.marks.delete(producer)
   }
 
   #commit(transaction: Transaction, token: Token | undefined): void {

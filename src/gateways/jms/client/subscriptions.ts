@@ -57,8 +57,8 @@ export class Subscriptions {
       : `jms.subscriber.${this.#session.parts.random.bytes(16).toString('base64url')}`
     const bindings = this.#bindingsFor(interest, name)
     if (!named) return this.#destinations.declare(name, 'connection', 'subscription', bindings)
-    if (named.isDurable && interest.destinations.some(isTemporary))
-      throw new Refusal('destination', 'a temporary topic cannot have a durable subscription')
+    if (interest.destinations.some(isTemporary))
+      throw new Refusal('destination', 'a temporary topic cannot have a durable or shared subscription')
     return (
       this.#resume(named, bindings) ??
       this.#destinations.declare(
@@ -81,6 +81,7 @@ export class Subscriptions {
     if (!named.isShared) this.#refuseActive(queue, named.name)
     if (summaryOf(this.#bindingsTo(queue)) === summaryOf(bindings)) return queue
     for (const binding of bindings) this.#session.host.bindings.check(binding, this.#session)
+    this.#destinations.checkRoom(queue.name, 1)
     this.delete(named)
     return undefined
   }
