@@ -79,13 +79,47 @@ describe('the rules of JMS, through STOMP', () => {
     const client = await stomp.subscriber('q', { ack: 'client' })
     client.publish('q', 'ab')
     await stomp.expect(client, ...'ab')
-    // many applications use this header also in 1.2
-    const id = client.headersOf('a')['message-id']
+    const id = client.headersOf('a').ack
     client.send('NACK', { id })
     await stomp.expect(client, 'a')
     client.send('ACK', { id })
     await stomp.leave(client)
     await stomp.expect(await stomp.subscriber('q'), ...'ab')
+  })
+
+  it('take the message id in an ACK of 1.2, also for a redelivery, unless it is ambiguous', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const client = await stomp.subscriber(T, { ack: 'client', 'prefetch-count': 1 })
+    const idOf = (body: string) => ({ id: client.headersOf(body)['message-id'] })
+    client.publish(T, 'ab')
+    await stomp.expect(client, 'a')
+    client.send('NACK', idOf('a'))
+    await stomp.expect(client, 'a')
+    client.send('ACK', idOf('a'))
+    await stomp.expect(client, 'b')
+    client.send('ACK', idOf('b'))
+    client.send('SUBSCRIBE', { id: 'other', destination: T, ack: 'client' })
+    client.publish(T, 'c')
+    await stomp.expect(client, 'c', 'c')
+    client.send('ACK', idOf('c'))
+    await stomp.expect(client, 'ERROR invalid', 'closed')
+  })
+
+  it('bind the queue of a virtual topic that an operator has bound elsewhere', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const { bindings, queues } = stomp.test.broker.hosts.get('/')
+    const name = 'Consumer.A.VirtualTopic.x'
+    queues.declare(
+      { name, isDurable: true, isExclusive: false, isAutoDelete: false, arguments: {} },
+      OPERATOR,
+    )
+    bindings.add(
+      { source: 'amq.direct', kind: 'queue', destination: name, key: 'retry', arguments: {} },
+      OPERATOR,
+    )
+    const client = await stomp.subscriber(name)
+    client.publish('/topic/VirtualTopic.x', 'a')
+    await stomp.expect(client, 'a')
   })
 
   it('count a converted body as it is written', async (t) => {

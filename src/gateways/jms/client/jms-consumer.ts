@@ -150,13 +150,9 @@ export class JmsConsumer implements ReaderOwner {
     const destination: Destination = given.kind === 'exchange' ? { kind: 'queue', name } : given
     destinations.admitReading(destination)
     destinations.queueOf(name)
-    const [queue, topic, [bound]] = [
-      host.queues.get(name, session),
-      virtualTopicOf(name),
-      host.bindings.to('queue', name),
-    ]
+    const [queue, topic] = [host.queues.get(name, session), virtualTopicOf(name)]
     // an operator may have declared it
-    if (topic && !bound) {
+    if (topic && ![...host.bindings.to('queue', name)].some(({ source }) => source === exchangeOf(topic))) {
       destinations.admitReading(topic)
       host.bindings.add(bindingOf(topic, name), session)
     }

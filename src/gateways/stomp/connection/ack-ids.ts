@@ -1,4 +1,6 @@
+import { SetTable } from '../../../base/set-table.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
 import { entryBytes } from './parts.ts'
 
 /** Clients of each version return such an id unchanged. */
@@ -15,6 +17,8 @@ export class AckIds<Holder> {
   readonly #peer: PeerConnection
   readonly #byId = new Map<string, Entry<Holder>>()
   readonly #byTag = new Map<number, Entry<Holder>>()
+  /** Those with an id per delivery. Many applications use the message id instead. */
+  readonly #byMessage = new SetTable<string, Entry<Holder>>()
 
   constructor(peer: PeerConnection) {
     this.#peer = peer
@@ -33,12 +37,19 @@ export class AckIds<Holder> {
     const entry = { id, tag, holder }
     this.#byId.set(id, entry)
     this.#byTag.set(tag, entry)
+    if (isPerDelivery && plain !== '') this.#byMessage.add(messageIdIn(id), entry)
     this.#peer.countMemory(entryBytes(id))
     return id
   }
 
-  find(id: string): Entry<Holder> | undefined {
-    return this.#byId.get(id)
+  /** @param named the holder that the client has named */
+  find(id: string, named: Holder | undefined): Entry<Holder> | undefined {
+    const exact = this.#byId.get(id)
+    if (exact) return exact
+    const [first, ...others] = this.#byMessage.of(id).filter(({ holder }) => !named || holder === named)
+    if (others.some(({ holder }) => holder !== first?.holder))
+      throw new Refusal('invalid', 'several subscriptions have that message; use its header ack as the id')
+    return first
   }
 
   holderOf(tag: number): Holder | undefined {
@@ -50,6 +61,11 @@ export class AckIds<Holder> {
     if (!entry) return
     this.#byTag.delete(tag)
     this.#byId.delete(entry.id)
+    this.#byMessage.delete(messageIdIn(entry.id), entry)
     this.#peer.countMemory(-entryBytes(entry.id))
   }
+}
+
+function messageIdIn(id: string): string {
+  return id.split('~', 1).join()
 }

@@ -56,11 +56,7 @@ export class Subscriber implements Sink {
     let lines = `${this.#line}${addresses.lineOf(destination)}expires:${expiresMs}\n`
     if (redeliveries > 0) lines += `redelivered:true\nJMSXDeliveryCount:${redeliveries + 1}\n`
     if (body.kind !== 'text' || bytes.includes(0)) lines += `content-length:${bytes.length}\n`
-    writer.write(
-      'MESSAGE',
-      lines + (this.order.isPresettled ? own : this.#withAckId(own, tag, redeliveries > 0)),
-      bytes,
-    )
+    writer.write('MESSAGE', lines + (this.order.isPresettled ? own : this.#withAckId(own, tag)), bytes)
     return bytes.length
   }
 
@@ -86,14 +82,14 @@ export class Subscriber implements Sink {
   }
 
   /** @param lines begin with the message id */
-  #withAckId(lines: string, tag: number, isRedelivered: boolean): string {
+  #withAckId(lines: string, tag: number): string {
     const { ackIds, writer } = this.#owner
     const end = lines.indexOf('\n')
     const messageId = unescaped(lines.slice('message-id:'.length, end))
     // the ACK of a browser must not name the message of another subscription
     const id = this.order.isBrowser
       ? `${messageId}~${tag}`
-      : ackIds.add(messageId, tag, this, isRedelivered && this.order.isCumulative && writer.version === '1.2')
+      : ackIds.add(messageId, tag, this, writer.version === '1.2')
     return writer.version === '1.2'
       ? lineOf('ack', id) + lines
       : lineOf('message-id', id) + lines.slice(end + 1)
