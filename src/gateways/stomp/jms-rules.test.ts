@@ -114,12 +114,48 @@ describe('the rules of JMS, through STOMP', () => {
       OPERATOR,
     )
     bindings.add(
-      { source: 'amq.direct', kind: 'queue', destination: name, key: 'retry', arguments: {} },
+      { source: 'amq.topic', kind: 'queue', destination: name, key: 'retry', arguments: {} },
       OPERATOR,
     )
     const client = await stomp.subscriber(name)
     client.publish('/topic/VirtualTopic.x', 'a')
     await stomp.expect(client, 'a')
+  })
+
+  it('keep a durable backlog when an operator adds or removes a binding', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const { bindings } = stomp.test.broker.hosts.get('/')
+    await stomp.leave(await stomp.subscriber(T, DURABLE, CLIENT))
+    const [own = assert.fail()] = bindings.from('amq.topic')
+    const sender = await stomp.connect()
+    for (const change of [
+      () => bindings.add({ ...own, key: 'more', arguments: {} }, OPERATOR),
+      () => bindings.remove(own, OPERATOR),
+      () => assert.equal(bindings.count, 2),
+    ]) {
+      sender.publish(T, 'a')
+      await stomp.pass(1)
+      change()
+      const client = await stomp.subscriber(T, DURABLE, CLIENT)
+      await stomp.expect(client, 'a')
+      await stomp.leave(client)
+    }
+  })
+
+  it('refuse no-local for a durable subscription without a client id', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const client = await stomp.subscriber(T, { durable: 'true', 'auto-delete': 'false', 'no-local': 'true' })
+    await stomp.expect(client, 'ERROR invalid', 'closed')
+  })
+
+  it('apply no ACK to another subscription than it names', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const client = await stomp.subscriber('q', { ack: 'client' }, { 'accept-version': '1.1' })
+    client.publish('q', 'a')
+    await stomp.expect(client, 'a')
+    client.settle('ACK', 'a', { subscription: 'former' })
+    await stomp.leave(client)
+    await stomp.expect(await stomp.subscriber('q'), 'a')
   })
 
   it('count a converted body as it is written', async (t) => {

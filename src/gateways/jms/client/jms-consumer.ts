@@ -152,7 +152,12 @@ export class JmsConsumer implements ReaderOwner {
     destinations.queueOf(name)
     const [queue, topic] = [host.queues.get(name, session), virtualTopicOf(name)]
     // an operator may have declared it
-    if (topic && ![...host.bindings.to('queue', name)].some(({ source }) => source === exchangeOf(topic))) {
+    if (
+      topic &&
+      ![...host.bindings.to('queue', name)].some(
+        ({ key, source }) => source === exchangeOf(topic) && key === bindingOf(topic, name).key,
+      )
+    ) {
       destinations.admitReading(topic)
       host.bindings.add(bindingOf(topic, name), session)
     }

@@ -59,6 +59,11 @@ export class Subscriptions {
     if (!named) return this.#destinations.declare(name, 'connection', 'subscription', bindings)
     if (interest.destinations.some(isTemporary))
       throw new Refusal('destination', 'a temporary topic cannot have a durable or shared subscription')
+    if (interest.isNoLocal && named.isGlobal)
+      throw new Refusal(
+        'invalid',
+        'only a subscription that belongs to a client id can leave out local messages',
+      )
     return (
       this.#resume(named, bindings) ??
       this.#destinations.declare(
@@ -79,6 +84,9 @@ export class Subscriptions {
         `the subscription ${named.name} exists, and is ${named.isShared ? 'not ' : ''}shared`,
       )
     if (!named.isShared) this.#refuseActive(queue, named.name)
+    // the deletion of an exchange removes its bindings
+    if (this.#bindingsTo(queue).length === 0)
+      for (const binding of bindings) this.#session.host.bindings.add(binding, this.#session)
     if (summaryOf(this.#bindingsTo(queue)) === summaryOf(bindings)) return queue
     for (const binding of bindings) this.#session.host.bindings.check(binding, this.#session)
     this.#destinations.checkRoom(queue.name, 1)
@@ -90,7 +98,9 @@ export class Subscriptions {
   #find(named: Omit<SubscriptionName, 'isShared'>): Queue | undefined {
     const { host, permit } = this.#session
     const queue = host.queues.find(this.#nameOf(named))
-    for (const { key, source } of queue ? this.#bindingsTo(queue) : []) {
+    if (!queue) return undefined
+    if (this.#bindingsTo(queue).length === 0) permit.require('read', 'queue', queue.name)
+    for (const { key, source } of host.bindings.to('queue', queue.name)) {
       const [topic = ''] = key.split('.')
       permit.toSubscribe({ exchange: source, key })
       if (
@@ -113,14 +123,16 @@ export class Subscriptions {
 
   #bindingsFor({ destinations, isNoLocal, selector }: Interest, queue: string): Binding[] {
     const table = {
+      [JMS_ARGUMENT]: true,
       ...(selector?.trim() && { [SELECTOR_ARGUMENT]: selector }),
       ...(isNoLocal && { [NO_LOCAL_ARGUMENT]: this.#session.origin }),
     }
     return destinations.map((topic) => bindingOf(topic, queue, table))
   }
 
+  /** Without those that an operator has added. */
   #bindingsTo({ name }: Queue): Binding[] {
-    return [...this.#session.host.bindings.to('queue', name)]
+    return [...this.#session.host.bindings.to('queue', name)].filter((each) => each.arguments[JMS_ARGUMENT])
   }
 
   #isShared(queue: Queue): boolean {

@@ -42,11 +42,11 @@ export class AckIds<Holder> {
     return id
   }
 
-  /** @param named the holder that the client has named */
-  find(id: string, named: Holder | undefined): Entry<Holder> | undefined {
+  /** @param isMeant whether the frame can be for a holder */
+  find(id: string, isMeant: (holder: Holder) => boolean): Entry<Holder> | undefined {
     const exact = this.#byId.get(id)
-    if (exact) return exact
-    const [first, ...others] = this.#byMessage.of(id).filter(({ holder }) => !named || holder === named)
+    if (exact) return isMeant(exact.holder) ? exact : undefined
+    const [first, ...others] = this.#byMessage.of(id).filter(({ holder }) => isMeant(holder))
     if (others.some(({ holder }) => holder !== first?.holder))
       throw new Refusal('invalid', 'several subscriptions have that message; use its header ack as the id')
     return first

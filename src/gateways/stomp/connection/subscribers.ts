@@ -55,8 +55,11 @@ export class Subscribers {
 
   /** An ACK can follow UNSUBSCRIBE or a cumulative ACK. That is an error only if the client relies on its effect. */
   settle(headers: Headers, verdict: Verdict, transaction: Transaction | undefined): void {
-    const named = this.#byId.get(headers.get('subscription') ?? '')
-    const entry = this.ackIds.find(headers.get('id') ?? required(headers, 'message-id'), named)
+    const named = headers.get('subscription')
+    const entry = this.ackIds.find(
+      headers.get('id') ?? required(headers, 'message-id'),
+      (holder) => !named || holder.order.tag === named,
+    )
     if (entry) entry.holder.settle(entry.tag, verdict, transaction)
     else if (transaction || headers.has('receipt'))
       throw new Refusal('invalid', 'no unacknowledged message of this connection has that id')
