@@ -55,7 +55,9 @@ export class Wire {
     const tune = await this.next(method(0, 10, 11, ...login))
     const tuneOk = method(0, 10, 31, uint(2, 10), uint(4, 8192), uint(2, heartbeatS))
     await this.next(tuneOk, method(0, 10, 40, text(1, '/'), uint(2, 0)))
-    await this.next(method(1, 20, 10, text(1, '')))
+    let reply = await this.next(method(1, 20, 10, text(1, '')))
+    // a heartbeat can precede channel.open-ok
+    while (reply.length === 0) reply = await this.next()
     return {
       channelMax: tune.readUInt16BE(4),
       frameMax: tune.readUInt32BE(6),
