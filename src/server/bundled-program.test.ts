@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { builtinModules } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { pathToFileURL } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { codeCacheOf, loadBundle } from './bundled-program.ts'
 
 it('a code cache is used only if neither it nor its bundle has changed', (t) => {
@@ -35,4 +37,25 @@ it('the bundles have no lazy module of the store or the broker', () => {
       name,
     )
   }
+})
+
+it('the modules of Node.js that the server imports are loaded before the flags of V8 change', (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'ternmq-bundle-'))
+  t.after(() => rmSync(dir, { recursive: true }))
+  const watch = join(dir, 'watch.cjs')
+  writeFileSync(
+    watch,
+    `require('node:v8').setFlagsFromString = () => {
+      const { length } = process.moduleLoadList
+      process.on('exit', () => require('node:fs').writeFileSync('late', process.moduleLoadList.slice(length).join()))
+    }`,
+  )
+  const main = fileURLToPath(new URL('../program/main.js', import.meta.url))
+  const args = ['--require', watch, main, 'start', '--print-config', '--store-path-root-dir', dir]
+  assert.equal(spawnSync(process.execPath, args, { cwd: dir, env: {} }).status, 0)
+  const late = readFileSync(join(dir, 'late'), 'utf8').split(',')
+  assert.deepEqual(
+    builtinModules.filter((name) => late.includes(`NativeModule ${name}`)),
+    [],
+  )
 })

@@ -42,6 +42,23 @@ const SERVER_FLAGS = [
 ]
 
 /**
+ * Node.js modules that each server loads: `listen` loads node:cluster, and pino two others. Node.js has
+ * a code cache for them, which V8 rejects once a flag has changed.
+ */
+const SERVER_MODULES = [
+  'node:assert',
+  'node:cluster',
+  'node:crypto',
+  'node:dns',
+  'node:fs/promises',
+  'node:http',
+  'node:os',
+  'node:perf_hooks',
+  'node:tty',
+  'node:worker_threads',
+]
+
+/**
  * Loads the program that scripts/bundle.mjs has created: `cli.cjs` for each command, `server.cjs`
  * when a server or a store command needs it, `grpc.cjs` for the first 5.x client, `kafka.cjs` for the port
  * for Kafka clients, `dashboard.cjs` for the first request for the dashboard.
@@ -56,6 +73,7 @@ export function loadBundledProgram(folder: URL): Program {
   }
   const require = createRequire(folder)
   const loadServer = (errors: unknown): unknown => {
+    for (const id of SERVER_MODULES) require(id)
     // before the cache is read, as a cache is only valid for the same flags
     const { setFlagsFromString } = require('node:v8') as typeof import('node:v8')
     setFlagsFromString(SERVER_FLAGS.join(' '))
