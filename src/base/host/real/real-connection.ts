@@ -1,6 +1,6 @@
 import { writeSync } from 'node:fs'
 import type { Socket } from 'node:net'
-import { TLSSocket } from 'node:tls'
+import type { TLSSocket } from 'node:tls'
 import { errnoOf } from '../../errors.ts'
 import {
   type Connection,
@@ -63,12 +63,12 @@ export class RealConnection implements Connection {
   }
 
   get isVerified(): boolean {
-    return this.#socket instanceof TLSSocket && this.#socket.authorized
+    return isSecured(this.#socket) && this.#socket.authorized
   }
 
   get tls(): TlsFacts | undefined {
     const socket = this.#socket
-    if (!(socket instanceof TLSSocket)) return undefined
+    if (!isSecured(socket)) return undefined
     const certificate = socket.authorized ? socket.getPeerX509Certificate() : undefined
     // Node.js escapes the values, and puts each part on a line
     const subject = certificate?.subject?.split('\n').reverse().join() ?? ''
@@ -180,4 +180,9 @@ export class RealConnection implements Connection {
     this.#owesDrained = false
     this.#events.drained()
   }
+}
+
+/** Without `instanceof`, which would load node:tls for a plain connection. */
+function isSecured(socket: Socket): socket is TLSSocket {
+  return 'encrypted' in socket
 }
