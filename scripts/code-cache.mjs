@@ -1,11 +1,12 @@
 // Runs what scripts/bundle.mjs has bundled, and keeps the code that V8 compiled. Arguments: what to
 // run, and the folder.
-// - `program`: a server on free ports with a temporary store, until calls of gRPC and Kafka have their responses
+// - `program`: a server on free ports with a temporary store, until calls of STOMP, gRPC and Kafka have their responses
 // - `commands`: some commands of that server; started by `program`
 // - `broker`: a test broker, until a message is consumed
 import { execFile } from 'node:child_process'
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:http2'
+import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -34,25 +35,27 @@ const runs = {
     process.env.TERNMQ_RUN_DIR = join(store, 'run')
     const { runCli, scripts } = loadBundledProgram(folder)
     // a server writes its log directly to the descriptor, so its ports cannot be read from there
-    const namesrvPort = await freePort(machine, '127.0.0.1', new Set())
-    const grpcPort = await freePort(machine, '127.0.0.1', new Set([namesrvPort]))
-    const kafkaPort = await freePort(machine, '127.0.0.1', new Set([namesrvPort, grpcPort]))
-    const ports = [
-      `--namesrv-port=${namesrvPort}`,
-      `--grpc-server-port=${grpcPort}`,
-      `--kafka-listen-port=${kafkaPort}`,
-      '--listen-port=0',
-      '--http-port=0',
-    ]
-    await runCli(['start', ...ports, '--store-path-root-dir', store])
+    const ports = {}
+    for (const name of [
+      'namesrv',
+      'grpc-server',
+      'kafka-listen',
+      'amqp-listen',
+      'mqtt-listen',
+      'stomp-listen',
+    ])
+      ports[name] = await freePort(machine, '127.0.0.1', new Set(Object.values(ports)))
+    const flags = Object.entries(ports).map(([name, port]) => `--${name}-port=${port}`)
+    await runCli(['start', ...flags, '--listen-port=0', '--http-port=0', '--store-path-root-dir', store])
     // in a process of its own: servers set flags of V8, and a cache is only valid for the same flags
-    const args = [process.argv[1], 'commands', place, `127.0.0.1:${namesrvPort}`]
+    const args = [process.argv[1], 'commands', place, `127.0.0.1:${ports.namesrv}`]
     await promisify(execFile)(process.execPath, args)
+    await sendToQueue(ports['stomp-listen'])
     keep(scripts.get('server'), new URL('server.cache', folder))
-    await queryRoute(grpcPort)
-    keep(scripts.get('grpc'), new URL('grpc.cache', folder))
-    await describeTopic(kafkaPort)
-    keep(scripts.get('kafka'), new URL('kafka.cache', folder))
+    await queryRoute(ports['grpc-server'])
+    await describeTopic(ports['kafka-listen'])
+    for (const name of ['grpc', 'kafka', 'amqp', 'mqtt', 'stomp'])
+      keep(scripts.get(name), new URL(`${name}.cache`, folder))
     // not process.kill: on Windows that ends the process without its handlers
     process.emit('SIGTERM')
   },
@@ -80,6 +83,20 @@ const runs = {
     keep(script, new URL('broker.cache', folder))
     await broker.close()
   },
+}
+
+/** Stores a message with STOMP. AMQP, MQTT and JMS use the same code of queues. */
+async function sendToQueue(port) {
+  const socket = createConnection(port, '127.0.0.1')
+  socket.write(
+    'CONNECT\naccept-version:1.2\n\n\0SEND\ndestination:/queue/q\npersistent:true\nreceipt:1\n\nx\0',
+  )
+  let answers = ''
+  for await (const chunk of socket) {
+    answers += chunk
+    if (answers.includes('RECEIPT')) return
+  }
+  throw new Error(`the message was not stored: ${answers}`)
 }
 
 /** Asks for the route of the topic `t`, as a 5.x client does first. */
