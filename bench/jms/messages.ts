@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { Activemq, JMS_FOLDER, type JmsPorts, jmsPortsOf, listenersAt } from '../../test/harness/activemq.ts'
 import { BrokerProcess } from '../../test/harness/broker-process.ts'
 import { freePorts } from '../../test/harness/free-ports.ts'
-import { jarsOf } from '../../test/harness/maven.ts'
+import { downloadJars } from '../../test/harness/maven.ts'
 import type { ServerProcess } from '../../test/harness/server-process.ts'
 import { type TestEnd, testFolder } from '../../test/harness/test-end.ts'
 import { type Ask, startJava } from '../../test/tiering/java-program.ts'
@@ -40,7 +40,7 @@ type Label = keyof typeof STARTS
 
 export function measureMessages(bench: Bench<Label>): Promise<void> {
   return withServers(async (t) => {
-    const jars = await jarsOf(join(JMS_FOLDER, 'java'))
+    const jars = await downloadJars(join(JMS_FOLDER, 'java'))
     const ask = startJava(t, [
       '-Xmx512m',
       '-XX:+UseSerialGC',

@@ -7,10 +7,11 @@
 //     isTernmqOnly   whether a run against the other broker leaves it out
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { downloadJars } from '#ternmq/test/harness/maven.ts'
 import { within } from '#ternmq/test/harness/within.ts'
 import { compileChanged, javaNeeds, jvmOptions } from '../connectors/runner/java.mjs'
 import { requireTools } from '../connectors/runner/tools.mjs'
-import { downloadJars, installVenv } from '../interop/runner/build.mjs'
+import { installVenv } from '../interop/runner/build.mjs'
 import { namesIn } from '../interop/runner/check-names.mjs'
 import { interopDir, projectDir } from '../interop/runner/places.mjs'
 import { runProgram } from '../interop/runner/program.mjs'
@@ -78,7 +79,7 @@ export class SuiteKit {
     const sources = [main, ...also].map((each) => join(this.#java, `${each}.java`))
     return {
       name,
-      needs: [this.#buildJava, ...(jars ? [(logDir) => downloadJars(logDir, jars)] : [])],
+      needs: [this.#buildJava, ...(jars ? [() => downloadJars(jars)] : [])],
       names: () => namesIn(sources, /\bcheck\("([\w-]+)"/g),
       run: (given) =>
         this.#run(given, ['java', ...jvmOptions(given.dir), '-cp', classPath, `interop.${main}`], options),
@@ -126,7 +127,7 @@ export class SuiteKit {
 
   #buildJava = async (logDir) => {
     requireTools(javaNeeds)
-    await downloadJars(logDir, this.#java)
+    await downloadJars(this.#java)
     const own = readdirSync(this.#java).filter((name) => name.endsWith('.java'))
     const sources = [...SHARED_JAVA, ...own.map((name) => join(this.#java, name))]
     await compileChanged({

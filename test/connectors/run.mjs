@@ -87,7 +87,7 @@ async function prepareAndEnter({ name, connector, kind }, keep) {
   const dir = await mkdtemp(join(tmpdir(), `connectors-${name}-`))
   // a database that root starts runs as another user
   await chmod(dir, 0o711)
-  if (connector.needs.includes('mvn')) await download(name, dir)
+  if (connector.needs.includes('mvn')) await download(name)
   if (kind === 'rocketmq') await buildJava(dir)
   const code = await runIsolated(import.meta.url, dir)
   if (code === 0 && !keep) await rm(dir, { recursive: true })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Ports } from './free-ports.ts'
-import { jarsOf } from './maven.ts'
+import { downloadJars } from './maven.ts'
 import { runTool } from './run-tool.ts'
 import { ServerProcess } from './server-process.ts'
 import type { TestEnd } from './test-end.ts'
@@ -52,7 +52,7 @@ export class Activemq {
   async killAndStart(): Promise<void> {
     const { dir, jvm, kind, ports } = this.#options
     const folder = join(JMS_FOLDER, kind)
-    const classPath = `${dir}:${await jarsOf(folder)}`
+    const classPath = `${dir}:${await downloadJars(folder)}`
     // a compiler in the same JVM would add to its memory
     await (this.#process?.stop('SIGKILL') ??
       runTool('javac', ['-proc:none', '-cp', classPath, '-d', dir, 'Server.java'], folder))

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { jarsOf } from '../harness/maven.ts'
+import { downloadJars } from '../harness/maven.ts'
 import { runTool } from '../harness/run-tool.ts'
 import { type TestEnd, testFolder } from '../harness/test-end.ts'
 import { type Ask, startJava } from './java-program.ts'
@@ -28,7 +28,7 @@ export type Clients = (command: string) => Promise<Progress>
 
 export async function buildClients(): Promise<void> {
   const sources = readdirSync(DIR).filter((name) => name.endsWith('.java'))
-  await jarsOf(DIR)
+  await downloadJars(DIR)
   await make('classes', sources, 'javac', [
     ...JVM.map((option) => `-J${option}`),
     ...['-proc:none', '-cp', CLASS_PATH, '-d', 'target/classes', ...sources],

@@ -2,7 +2,7 @@
 
 import { mkdir, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { downloadJars } from '../../interop/runner/build.mjs'
+import { downloadJars } from '#ternmq/test/harness/maven.ts'
 import { QUICK_JVM } from '../../interop/runner/jvm.mjs'
 import { runToEnd } from '../../interop/runner/processes.mjs'
 import { sourceOf } from './files.mjs'
@@ -18,8 +18,8 @@ export function libOf(name) {
 }
 
 /** Copies the dependencies in the pom.xml of a connector from Maven, unless that was done before. */
-export function download(name, logDir) {
-  return downloadJars(logDir, sourceOf(name))
+export function download(name) {
+  return downloadJars(sourceOf(name))
 }
 
 /** Options of each JVM: small, and with the logs of RocketMQ's client in `dir`. */

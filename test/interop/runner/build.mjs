@@ -1,8 +1,7 @@
 // Checks the tools and builds the test programs. The clients are downloaded through Maven, Go, npm,
 // pip and Cargo. Build results are not committed.
 import { execFile } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { interopDir } from './places.mjs'
@@ -87,26 +86,6 @@ export async function installVenv(logDir, dir) {
     args: ['-m', 'pip', 'install', '--no-compile', '--no-deps', '-r', 'requirements.txt'],
   })
   await writeFile(stamp, '')
-}
-
-/** Copies the dependencies in the pom.xml of a folder to its `target/lib`, unless that was done before. */
-export async function downloadJars(logDir, dir) {
-  const stamp = join(dir, 'target/downloaded.xml')
-  const pom = await readFile(join(dir, 'pom.xml'), 'utf8')
-  if (existsSync(stamp) && (await readFile(stamp, 'utf8')) === pom) return
-  await rm(join(dir, 'target'), { recursive: true, force: true })
-  await runToEnd({
-    name: 'mvn',
-    command: 'mvn',
-    args: [
-      ...['-B', '-q', 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies'],
-      ...[`-DoutputDirectory=${join(dir, 'target/lib')}`, '-DincludeScope=runtime'],
-    ],
-    cwd: dir,
-    logFile: join(logDir, 'mvn.log'),
-    limitMs: BUILD_MS_MAX,
-  })
-  await writeFile(stamp, pom)
 }
 
 /** Builds the Rust package of a folder. */

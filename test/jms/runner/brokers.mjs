@@ -2,9 +2,9 @@
 import { join } from 'node:path'
 import { Activemq, jmsPortsOf, listenersAt } from '#ternmq/test/harness/activemq.ts'
 import { freePorts } from '#ternmq/test/harness/free-ports.ts'
+import { downloadJars } from '#ternmq/test/harness/maven.ts'
 import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { startServer } from '../../client-kit/ternmq.mjs'
-import { downloadJars } from '../../interop/runner/build.mjs'
 import { QUICK_JVM } from '../../interop/runner/jvm.mjs'
 import { projectDir } from '../../interop/runner/places.mjs'
 import { certificates } from '../../interop/runner/settings.mjs'
@@ -13,7 +13,7 @@ export const FOLDER = join(projectDir, 'test/jms')
 
 export const peers = ['classic', 'artemis'].map((name) => ({
   name,
-  install: (logDir) => downloadJars(logDir, join(FOLDER, name)),
+  install: () => downloadJars(join(FOLDER, name)),
 }))
 
 /**

@@ -1,9 +1,10 @@
 // Downloads the clients and compiles the Java programs. Nothing of the results is committed.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { downloadJars } from '#ternmq/test/harness/maven.ts'
 import { compileChanged, javaNeeds, jvmOptions } from '../../connectors/runner/java.mjs'
 import { requireTools } from '../../connectors/runner/tools.mjs'
-import { buildGo, downloadJars, installPackages, installVenv } from '../../interop/runner/build.mjs'
+import { buildGo, installPackages, installVenv } from '../../interop/runner/build.mjs'
 import { interopDir, projectDir } from '../../interop/runner/places.mjs'
 
 /** Classes of the interop suite that run and report checks. */
@@ -66,7 +67,7 @@ function classesOf(module) {
 
 async function buildJava(module, folders, logDir) {
   requireTools(javaNeeds)
-  for (const each of [module, 'rocketmq']) await downloadJars(logDir, inSuite('java', each))
+  for (const each of [module, 'rocketmq']) await downloadJars(inSuite('java', each))
   const sources = [...(folders.includes('clients') ? SHARED : []), ...folders.flatMap(javaSources)]
   await compileChanged({ sources, classes: classesOf(module), classPath: classPath(module, true), logDir })
 }
