@@ -1,8 +1,7 @@
-import type { Connection } from '../../base/host.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
-import { ConnectionServer } from '../../transport/connection-server.ts'
+import type { ListedClient } from '../../protocol/model/listed-client.ts'
 import type { Gateway } from '../contract/gateway.ts'
-import { PassedClients, type RelayContext } from '../contract/passed-clients.ts'
+import { HostGateway, type HostParts } from '../contract/host-gateway.ts'
+import type { RelayContext } from '../contract/passed-clients.ts'
 import type { AmqpParts } from './channel/session.ts'
 import { AmqpError } from './codec/amqp-error.ts'
 import { AmqpConnection } from './connection/amqp-connection.ts'
@@ -12,45 +11,26 @@ import { HeadScan } from './format/head-scan.ts'
 import { listedClients } from './listed-clients.ts'
 
 /** Serves the AMQP clients of a broker. */
-export class AmqpGateway implements Gateway {
-  readonly #parts: AmqpParts
-  readonly #server: ConnectionServer<AmqpConnection>
+export class AmqpGateway extends HostGateway<AmqpConnection, Omit<AmqpParts, keyof HostParts>> {
   readonly #amqp10: LazyGateway
-  /** They end what the gateway has registered at the broker. */
-  readonly #stops: (() => void)[]
 
   constructor(
     context: RelayContext,
     { accounts, settings }: Pick<AmqpParts, 'accounts' | 'settings'>,
     loadAmqp10: () => Promise<() => Gateway>,
   ) {
-    const { access, broker, budget, turn } = context
-    const { host } = broker
-    const random = host.random.fork('amqp')
-    this.#parts = {
-      ...{ access, accounts, broker, budget, random, settings, turn },
-      log: new SparseLog(host.log, host.clock),
-      passed: new PassedClients(context),
-      scan: new HeadScan(),
-      ticks: 0,
-      largestBytes: 0,
-    }
-    this.#amqp10 = new LazyGateway(loadAmqp10)
-    this.#server = new ConnectionServer({
-      // heartbeats find dead clients, and a client may turn them off
-      ...{ ...host, turn, budget, idleMsMax: Number.POSITIVE_INFINITY },
-      serve: (link) => new AmqpConnection(link, this.#parts, this.#amqp10),
-      onClosed: () => host.trimMemory?.(),
-    })
-    this.#server.watch()
-    this.#stops = [
-      broker.queues.listen({ reset: () => this.#reset() }),
-      broker.clients.list(() => listedClients(this.#sessions())),
-    ]
+    const { broker, budget } = context
+    const [amqp10, random] = [new LazyGateway(loadAmqp10), broker.host.random.fork('amqp')]
+    super(
+      context,
+      { accounts, budget, random, settings, scan: new HeadScan(), ticks: 0 },
+      (link, parts) => new AmqpConnection(link, parts, amqp10),
+    )
+    this.#amqp10 = amqp10
   }
 
-  get connectionCount(): number {
-    return this.#server.connections.size + (this.#amqp10.running?.connectionCount ?? 0)
+  override get connectionCount(): number {
+    return super.connectionCount + (this.#amqp10.running?.connectionCount ?? 0)
   }
 
   sumOf(figure: (session: OpenSession) => number): number {
@@ -59,37 +39,31 @@ export class AmqpGateway implements Gateway {
     return sum
   }
 
-  accept(connection: Connection): void {
-    this.#server.accept(connection)
-  }
-
-  tick(): void {
+  override tick(): void {
     this.#amqp10.running?.tick?.()
-    this.#parts.ticks++
-    this.#parts.passed.tick()
-    this.#parts.largestBytes -= this.#parts.largestBytes >> 3
-    for (const connection of this.#server.connections.values()) connection.tick()
+    this.parts.ticks++
+    super.tick()
   }
 
-  async drain(): Promise<void> {
-    await Promise.all([this.#server.close(), this.#parts.passed.drain(), this.#amqp10.drain()])
-    for (const stop of this.#stops.splice(0)) stop()
+  override async drain(): Promise<void> {
+    await Promise.all([super.drain(), this.#amqp10.drain()])
   }
 
-  abort(): void {
-    for (const connection of this.#server.connections.values()) connection.abort()
-    this.#parts.passed.abort()
+  override abort(): void {
     this.#amqp10.running?.abort()
-    void this.drain()
+    super.abort()
   }
 
-  #reset(): void {
-    const error = new AmqpError('CONNECTION_FORCED', 'the broker loads its queues again')
-    for (const connection of this.#server.connections.values())
-      if (connection.session) connection.fail(error, 0, 'abandon')
+  protected endClients(reason: string): void {
+    const error = new AmqpError('CONNECTION_FORCED', reason)
+    for (const connection of this.peers) if (connection.session) connection.fail(error, 0, 'abandon')
+  }
+
+  protected listed(): Iterable<ListedClient> {
+    return listedClients(this.#sessions())
   }
 
   *#sessions(): Iterable<OpenSession> {
-    for (const { session } of this.#server.connections.values()) if (session) yield session
+    for (const { session } of this.peers) if (session) yield session
   }
 }

@@ -1,33 +1,23 @@
-import type { AccessControl } from '../../../access/access-control.ts'
 import type { HostPermit } from '../../../access/host-permit.ts'
 import type { HostAccounts } from '../../../auth/host-accounts.ts'
-import type { Logger, Random } from '../../../base/host.ts'
-import type { Turn } from '../../../base/turn.ts'
-import type { Broker } from '../../../broker/broker.ts'
+import type { Random } from '../../../base/host.ts'
 import type { Actor } from '../../../broker/exchanges/model/clients.ts'
 import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
-import type { PassedClients } from '../../contract/passed-clients.ts'
+import type { HostParts } from '../../contract/host-gateway.ts'
 import type { HeadScan } from '../format/head-scan.ts'
 import type { AmqpSettings } from '../settings.ts'
 
 /** What the connections of a gateway share. */
-export interface AmqpParts {
-  readonly broker: Broker
-  readonly access: AccessControl
+export interface AmqpParts extends HostParts {
   readonly accounts: HostAccounts
   readonly settings: AmqpSettings
-  readonly turn: Turn
   readonly budget: ConnectionBudget
-  readonly log: Logger
   readonly random: Random
-  readonly passed: PassedClients
   readonly scan: HeadScan
   /** One per second. Timeouts count them, so that a pause of the broker makes no client look late. */
   ticks: number
-  /** About the largest body that was delivered lately. */
-  largestBytes: number
 }
 
 /** What a client has stated in its handshake. */

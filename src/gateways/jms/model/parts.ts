@@ -1,30 +1,20 @@
-import type { AccessControl } from '../../../access/access-control.ts'
 import type { HostPermit } from '../../../access/host-permit.ts'
 import type { HostAccounts } from '../../../auth/host-accounts.ts'
-import type { Logger, Random } from '../../../base/host.ts'
-import type { Turn } from '../../../base/turn.ts'
-import type { Broker } from '../../../broker/broker.ts'
+import type { Random } from '../../../base/host.ts'
 import type { Actor } from '../../../broker/exchanges/model/clients.ts'
 import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
-import type { PassedClients } from '../../contract/passed-clients.ts'
+import type { HostParts } from '../../contract/host-gateway.ts'
 import type { SendWindow } from '../../contract/send-window.ts'
 import type { Refusal } from './refusal.ts'
 import type { Greeting } from './requests.ts'
 import type { JmsSettings } from './settings.ts'
 
 /** What the connections of a gateway share. */
-export interface JmsParts {
-  readonly broker: Broker
-  readonly access: AccessControl
+export interface JmsParts extends HostParts {
   readonly accounts: HostAccounts
   readonly settings: JmsSettings
-  readonly turn: Turn
-  readonly log: Logger
   readonly random: Random
-  readonly passed: PassedClients
-  /** See `WindowOwner`. */
-  largestBytes: number
 }
 
 /** A token stands for a request, such as its command id. */
