@@ -3,7 +3,7 @@ import type { QueueStatus } from '../queues/model/queue-counts.ts'
 import type { Receiver, Subscription, Taker } from '../queues/model/receiver.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import type { HostState } from './host-state.ts'
-import type { Actor, ConsumerOptions } from './model/clients.ts'
+import { type Actor, type ConsumerOptions, OPERATOR } from './model/clients.ts'
 import type { AppliedPolicies, QueueDefinition, QueueType } from './model/definitions.ts'
 import { HostError, titleOf, unmet } from './model/host-error.ts'
 import type { Streams } from './model/host-extension.ts'
@@ -80,11 +80,19 @@ export class HostQueues {
       throw unmet(`Cannot declare a server-named queue for type rabbit_${declaration.type}_queue`)
     const name = given.name || newName || this.newName()
     const queue = this.find(name)
-    if (!queue) return this.#create(name, declaration, actor)
+    if (!queue) return this.#create(name, declaration, actor, this.#state.limitOf('max-queues'))
     this.#owners.check(queue, actor, declaration.isExclusive)
     checkSameQueue(this.#titleOf(name), declaration, queue.shape)
     this.#engine.touch(queue)
     return queue
+  }
+
+  /** Creates a missing queue that the broker itself needs, also beyond `max-queues`. */
+  provide(given: QueueDefinition): Queue {
+    this.#state.checkExists()
+    checkNewName('queue', given.name)
+    const declaration = completed(given, this.#state.settings.defaultQueueType)
+    return this.#create(given.name, declaration, OPERATOR, Number.POSITIVE_INFINITY)
   }
 
   /** @returns the number of its ready messages; 0 if it is missing */
@@ -184,9 +192,9 @@ export class HostQueues {
     return extension.streams
   }
 
-  #create(name: string, declaration: Declaration, actor: Actor): Queue {
+  #create(name: string, declaration: Declaration, actor: Actor, limit: number): Queue {
     const { isAutoDelete, isDurable, isExclusive } = declaration
-    const [space, limit] = [this.#state.name, this.#state.limitOf('max-queues')]
+    const space = this.#state.name
     checkNewQueue(this.#titleOf(name), declaration)
     if (this.count >= limit)
       throw unmet(`cannot declare queue '${name}': queue limit in vhost '${space}' (${limit}) is reached`)

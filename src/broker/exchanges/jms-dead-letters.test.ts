@@ -58,6 +58,16 @@ describe('a JMS queue', () => {
     assert.deepEqual(origins.sort(), ['a', 'b'])
   })
 
+  it('creates its dead-letter queue also at max-queues', async (t) => {
+    const test = new TestHosts(t)
+    test.consume(test.queue('q', QUEUE), (_, delivery) => delivery.reject())
+    test.hosts.put('/', { limits: { 'max-queues': 1 } })
+    test.publish('', 'q')
+    await test.pass(10)
+    assert.equal(test.host.queues.find(DLQ)?.published, 1)
+    assert.throws(() => test.queue('other'), /queue limit/)
+  })
+
   it('holds a dead letter while its target is full', async (t) => {
     const test = new TestHosts(t)
     test.policy('p', { 'max-length': 0, overflow: 'reject-publish' }, { pattern: 'DLQ' })

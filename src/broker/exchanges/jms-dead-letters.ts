@@ -1,7 +1,6 @@
 import type { Queue } from '../queues/model/queue.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
 import type { DeathReason } from '../queues/model/queue-rules.ts'
-import { OPERATOR } from './model/clients.ts'
 import { JMS_ARGUMENT, ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from './model/jms-format.ts'
 import type { HeaderValue } from './model/message-format.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT } from './rules/jms-rules.ts'
@@ -30,7 +29,7 @@ export function deadLetterQueueFor(
     return undefined
   const table = { [JMS_ARGUMENT]: 'queue', 'x-queue-type': 'classic', [DEAD_LETTER_QUEUE_ARGUMENT]: name }
   const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
-  return host.queues.find(name) ?? host.queues.declare({ name, ...flags, arguments: table }, OPERATOR)
+  return host.queues.find(name) ?? host.queues.provide({ name, ...flags, arguments: table })
 }
 
 /** The first name is that of ActiveMQ Classic, and the others are those of Artemis. */
