@@ -71,8 +71,19 @@ test('a converted OpenWire text is valid UTF-8', () => {
   assert.deepEqual(body, { kind: 'text', bytes: Buffer.from('\ufffda\ufffd') })
 })
 
-test('an OpenWire body that stays compressed has an encoding', () => {
-  const bytes = deflateSync(Buffer.alloc(17 << 20), { level: 1 })
+test('an OpenWire send is refused if its body inflates above 16 MiB', async (t) => {
+  const site = await TestOpenWire.open(t)
+  const client = await site.connect('a')
+  for (const more of [0, 1]) {
+    const content = Buffer.concat([Buffer.alloc(4), deflateSync(Buffer.alloc((16 << 20) + more))])
+    client.send('q', '', { content, isCompressed: true, needsResponse: true })
+    await site.expect(client, more ? 'refused javax.jms.JMSException' : 'ok')
+  }
+  assert.equal(site.test.broker.queues.find('/', 'q')?.published, 1)
+})
+
+test('an OpenWire body that cannot be inflated has an encoding', () => {
+  const bytes = deflateSync(Buffer.alloc(1000)).subarray(0, -5)
   const body = decodeBody(MESSAGE_TYPES.bytes, true, Buffer.concat([Buffer.alloc(4), bytes]))
   assert.ok(body.kind === 'bytes' && body.encoding === 'deflate' && body.bytes.equals(bytes))
 })

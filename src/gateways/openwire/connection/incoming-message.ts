@@ -12,6 +12,7 @@ import { encodeMap, Primitives, skipValue } from '../codec/primitives.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
 import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
+import { INFLATED_BYTES_MAX, inflatesTooFar } from '../format/bodies.ts'
 import {
   HAS_CONTENT_AT,
   IS_COMPRESSED_AT,
@@ -56,7 +57,11 @@ export class IncomingMessage implements Sending {
       reader.skip(16)
     }
     head.buffer[HAS_CONTENT_AT] = Number(hasContent)
-    head.buffer[IS_COMPRESSED_AT] = Number(reader.flag())
+    const isCompressed = reader.flag()
+    head.buffer[IS_COMPRESSED_AT] = Number(isCompressed)
+    // the protocols of its consumers are not known yet
+    if (isCompressed && inflatesTooFar(type, buffer.subarray(message.bodyAt, message.bodyEnd)))
+      throw new Refusal('invalid', `without compression, a message has more than ${INFLATED_BYTES_MAX} bytes`)
     message.format = OPENWIRE_FORMAT
     message.setHead(head.buffer, 0, head.at)
     checkHead(message)

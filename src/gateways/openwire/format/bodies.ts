@@ -9,7 +9,21 @@ import { Reader } from '../codec/reader.ts'
 import { MESSAGE_TYPES } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
 
-const INFLATED_BYTES_MAX = 16 * 1024 * 1024
+/** Above each `maxMessageSize`. */
+export const INFLATED_BYTES_MAX = 16 * 1024 * 1024
+/** Deflate needs at least 2 bits for 258 bytes. */
+const RATIO_MAX = 1032
+
+/** Whether compressed content is too large for `decodeBody`. Malformed content is not: it counts as bytes. */
+export function inflatesTooFar(type: number, content: Buffer): boolean {
+  if (content.length * RATIO_MAX <= INFLATED_BYTES_MAX) return false
+  try {
+    inflated(deflatedPartOf(type, content))
+    return false
+  } catch (error) {
+    return error instanceof RangeError
+  }
+}
 
 export function decodeBody(type: number, isCompressed: boolean, content: Buffer): JmsBody {
   let body: JmsBody = { kind: 'bytes', bytes: content }
@@ -17,10 +31,10 @@ export function decodeBody(type: number, isCompressed: boolean, content: Buffer)
     if (!isCompressed || content.length === 0) return decodePlain(type, content)
     body = {
       kind: 'bytes',
-      bytes: content.subarray(type === MESSAGE_TYPES.bytes ? 4 : 0),
+      bytes: deflatedPartOf(type, content),
       encoding: 'deflate',
     }
-    return decodePlain(type, inflateSync(body.bytes, { maxOutputLength: INFLATED_BYTES_MAX }))
+    return decodePlain(type, inflated(body.bytes))
   } catch {
     // see `JmsFormat`: the consumer gets what the producer has sent
     return body
@@ -34,6 +48,15 @@ export function encodeBody(body: JmsBody): Buffer | undefined {
   if (body.kind !== 'text') return body.bytes.length > 0 ? body.bytes : undefined
   const text = toModified(body.bytes.toString())
   return new Writer().int(text.length).raw(text).written
+}
+
+function deflatedPartOf(type: number, content: Buffer): Buffer {
+  return content.subarray(type === MESSAGE_TYPES.bytes ? 4 : 0)
+}
+
+/** @throws RangeError above the limit */
+function inflated(bytes: Buffer): Buffer {
+  return inflateSync(bytes, { maxOutputLength: INFLATED_BYTES_MAX })
 }
 
 function decodePlain(type: number, bytes: Buffer): JmsBody {
