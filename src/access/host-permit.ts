@@ -6,6 +6,7 @@ import type { Table } from '../broker/exchanges/model/table.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT } from '../broker/exchanges/rules/jms-rules.ts'
 import type { VirtualHost } from '../broker/exchanges/virtual-host.ts'
 import { DEFAULT_EXCHANGE } from '../protocol/body/host-reports.ts'
+import { destinationAt, isTemporary } from '../protocol/jms/destination.ts'
 import type { HostLogin } from './host-login.ts'
 
 /** The argument with the exchange that gets the messages of a queue or an exchange. */
@@ -15,10 +16,12 @@ const FORWARDS = { queue: 'x-dead-letter-exchange', exchange: 'alternate-exchang
 export class HostDenial extends HostError {
   /** For the audit log. */
   readonly subject: string
+  readonly action: HostAction
 
-  constructor(reason: string, subject: string) {
+  constructor(reason: string, subject: string, action: HostAction) {
     super('accessRefused', reason)
     this.subject = subject
+    this.action = action
   }
 }
 
@@ -44,7 +47,7 @@ export class HostPermit {
   /** A deletion needs `configure`. Consuming and purging need `read`. */
   require(action: HostAction, kind: DestinationKind, given: string): void {
     const name = kind === 'exchange' ? given || DEFAULT_EXCHANGE : given
-    if (!this.login.may(action, this.host.name, name)) throw this.#refusal(`${action} access to`, kind, name)
+    if (!this.login.may(action, this.host.name, name)) throw this.#refusal(action, kind, name)
   }
 
   toInspect(kind: DestinationKind, name: string): void {
@@ -53,6 +56,12 @@ export class HostPermit {
 
   toDeclare(kind: DestinationKind, name: string, declared: Table): void {
     this.require('configure', kind, name)
+    // it would get the late replies for a destination that has ended
+    if (kind === 'queue' && isTemporary(destinationAt({ exchange: '', key: name })))
+      throw new HostError(
+        'accessRefused',
+        `queue name '${name}' has the prefix of the temporary destinations of JMS`,
+      )
     if (kind === 'queue') this.#toNameDeadLetterQueue(name, declared)
     const target = declared[FORWARDS[kind]]
     if (typeof target !== 'string' || this.host[`${kind}s`].find(name)) return
@@ -78,6 +87,7 @@ export class HostPermit {
       throw new HostDenial(
         `${action} access to topic '${topic}' refused for user '${name}'`,
         `Topic:${topic}`,
+        action === 'Pub' ? 'write' : 'read',
       )
   }
 
@@ -111,12 +121,12 @@ export class HostPermit {
   #requireKey(action: 'write' | 'read', exchange: string, key: string): void {
     const { exchanges, name } = this.host
     if (!this.login.mayRoute(action, name, exchange, key) && exchanges.find(exchange)?.type === 'topic')
-      throw this.#refusal(`${action} access to topic '${key}' in`, 'exchange', exchange)
+      throw this.#refusal(action, 'exchange', exchange, `topic '${key}' in `)
   }
 
-  #refusal(what: string, kind: DestinationKind, name: string): HostDenial {
-    const reason = `${what} ${titleOf(kind, name, this.host.name)} refused for user '${this.login.name}'`
+  #refusal(action: HostAction, kind: DestinationKind, name: string, part = ''): HostDenial {
+    const reason = `${action} access to ${part}${titleOf(kind, name, this.host.name)} refused for user '${this.login.name}'`
     this.login.caller.logRefusal(reason)
-    return new HostDenial(reason, subjectOf(kind, name))
+    return new HostDenial(reason, subjectOf(kind, name), action)
   }
 }

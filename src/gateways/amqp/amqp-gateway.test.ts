@@ -139,6 +139,14 @@ describe('an AMQP connection', () => {
     assert.deepEqual(states(), ['closed', 'closed', '0'])
   })
 
+  for (const queue of ['jms.temp-queue.ID:a:1', 'jms.temp-topic.ID:a:1'])
+    it(`cannot declare ${queue}`, async (t) => {
+      const amqp = await TestAmqp.open(t)
+      const client = await amqp.connect()
+      client.send('queue.declare', { queue, exclusive: true, arguments: { 'x-jms': 'temporary' } })
+      await amqp.expect(client, 'channel.close 403')
+    })
+
   it('loses its consumers with their permission, and ends with its user', async (t) => {
     const amqp = await TestAmqp.open(t)
     const { users } = amqp.accounts.tables

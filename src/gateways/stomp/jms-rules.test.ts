@@ -43,6 +43,34 @@ describe('the rules of JMS, through STOMP', () => {
     await stomp.expect(await stomp.subscriber(`${address}next`), 'ERROR destination', 'closed')
   })
 
+  it('end the consumers of a temporary topic that an operator deletes', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const client = await stomp.subscriber('/temp-topic/t')
+    const { bindings, queues } = stomp.test.broker.hosts.get('/')
+    const [binding] = bindings.from('amq.direct')
+    queues.delete(binding?.key ?? '', OPERATOR)
+    await stomp.expect(client, 'ERROR destination', 'closed')
+    assert.deepEqual([queues.count, stomp.errors], [0, []])
+  })
+
+  for (const group of [{}, { JMSXGroupID: 'g' }])
+    it(`select by the delivery count, with the headers ${JSON.stringify(group)}`, async (t) => {
+      const stomp = await TestStomp.open(t)
+      const third = await stomp.subscriber('q', { selector: 'JMSRedelivered AND JMSXDeliveryCount = 3' })
+      const early = await stomp.subscriber('q', { selector: 'JMSXDeliveryCount < 3', ack: 'client' })
+      early.publish('q', 'a', group)
+      await stomp.expect(early, 'a')
+      await stomp.leave(early)
+      const browsing = { browser: 'true', selector: 'JMSXDeliveryCount = 2' }
+      assert.equal((await stomp.subscriber('q', browsing)).take()[0], 'a')
+      await stomp.expect(await stomp.subscriber('q', { selector: 'JMSRedelivered = FALSE' }))
+      const second = await stomp.subscriber('q', { selector: 'JMSXDeliveryCount < 3', ack: 'client' })
+      await stomp.expect(second, 'a')
+      await stomp.expect(third)
+      await stomp.leave(second)
+      await stomp.expect(third, 'a')
+    })
+
   for (const end of ['DISCONNECT', 'UNSUBSCRIBE', 'a lost connection'])
     it(`count only the oldest held message as failed after ${end}`, async (t) => {
       const stomp = await TestStomp.open(t)

@@ -5,7 +5,12 @@ import { Sized, type Typed } from '../jms/typed.ts'
 
 /** Integers of all sizes are bigints. `null` is also "unknown". */
 export type Value = Exclude<Typed, Sized>
-export type Evaluate = (head: JmsHead) => Value
+export type Evaluate = (head: SelectedHead) => Value
+
+export interface SelectedHead extends JmsHead {
+  /** Earlier deliveries from its queue. Default: 0. */
+  readonly redeliveries?: number
+}
 
 const HEADERS = new Map(
   Object.entries<Evaluate>({
@@ -17,11 +22,13 @@ const HEADERS = new Map(
     JMSType: ({ type }) => type ?? null,
     JMSXGroupID: ({ groupId }) => groupId ?? null,
     JMSXGroupSeq: ({ groupSequence }) => BigInt(groupSequence ?? 0),
+    JMSRedelivered: ({ redeliveries = 0 }) => redeliveries > 0,
+    JMSXDeliveryCount: ({ redeliveries = 0 }) => BigInt(redeliveries + 1),
   }),
 )
 
 /** ActiveMQ's selectors have these. As properties, they would silently match nothing. */
-const OTHER_HEADERS = /^JMS(Destination|ReplyTo|Expiration|Redelivered|DeliveryTime|XDeliveryCount)$/
+const OTHER_HEADERS = /^JMS(Destination|ReplyTo|Expiration|DeliveryTime)$/
 
 /** @throws MqError subscriptionParseFailed */
 export function readerOf(name: string): Evaluate {

@@ -119,7 +119,11 @@ describe('a JMS selector', () => {
   })
 
   it('refuses the headers that it cannot read', () => {
-    assert.throws(() => compileSelector('JMSRedelivered = FALSE'), /cannot use JMSRedelivered/)
+    assert.throws(() => compileSelector('JMSExpiration = 0'), /cannot use JMSExpiration/)
+  })
+
+  it('reads a message without redeliveries as a first delivery', () => {
+    assert.ok(matches('NOT JMSRedelivered AND JMSXDeliveryCount = 1', { JMSXDeliveryCount: 5n }))
   })
 
   it('matches LIKE as a regular expression does', () => {

@@ -1,6 +1,5 @@
 // The dialect of JMS. Unlike RocketMQ's, it has typed values, arithmetic and LIKE, and refuses any text that it cannot parse.
 import { MqError } from '../../base/errors.ts'
-import type { JmsHead } from '../jms/content.ts'
 import { SelectorTokens } from './selector-tokens.ts'
 import {
   calculate,
@@ -10,6 +9,7 @@ import {
   joined,
   likeTest,
   readerOf,
+  type SelectedHead,
   type Value,
 } from './selector-values.ts'
 
@@ -21,7 +21,7 @@ const NESTING_MAX = 100
 export const CONVERTS_STRINGS = 'convert_string_expressions:'
 
 /** It never throws. */
-export type Selector = (head: JmsHead) => boolean
+export type Selector = (head: SelectedHead) => boolean
 
 interface Term {
   /** That of a property is not known. */

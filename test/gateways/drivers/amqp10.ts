@@ -11,6 +11,7 @@ export const amqp10: Driver = {
   protocol: 'amqp10',
   port: 'amqp',
   usesQueues: true,
+  creation: { request: 'queue.declare', isChange: true },
   codes: {
     noPermission: 'amqp:unauthorized-access',
     deletedUser: 'amqp:unauthorized-access',
@@ -62,6 +63,7 @@ export const amqp10: Driver = {
     }
     await next(connection, 'connection_open')
     return {
+      createTopic: async (name) => void (await next(connection.open_sender(`queue://${name}`), 'sendable')),
       async send(topic, body, waitMs = WAIT_MS) {
         if (!senders.has(topic)) await subscribed(topic)
         const sender = senders.get(topic) ?? connection.open_sender(`topic://${topic}`)

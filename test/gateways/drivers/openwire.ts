@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { MESSAGE_PULL, REMOVE_INFO } from '#ternmq/gateways/openwire/codec/commands.ts'
+import { DESTINATION_INFO, MESSAGE_PULL, REMOVE_INFO } from '#ternmq/gateways/openwire/codec/commands.ts'
 import { TestOpenWireClient } from '#ternmq/gateways/openwire/test-kit/test-client.ts'
 import type { Destination } from '#ternmq/protocol/jms/destination.ts'
 import { CLOSED, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
@@ -12,6 +12,7 @@ const RESPONSE = /^(ok|refused)/
 export const openwire: Driver = {
   protocol: 'openwire',
   usesQueues: true,
+  creation: { request: 'queue.declare', isChange: true },
   codes: { noPermission: DENIED, deletedUser: DENIED, quota: DELAYED },
 
   async connect(address, user) {
@@ -33,6 +34,10 @@ export const openwire: Driver = {
       return client
     }
     return {
+      createTopic(name) {
+        sender.command(DESTINATION_INFO, { destinations: [{ kind: 'queue', name }], needsResponse: true })
+        return next(sender, RESPONSE)
+      },
       async send(topic, text, waitMs) {
         // the send must show its own refusal
         if (!subscribers.has(topic)) await Promise.allSettled([subscribed(topic)])

@@ -12,6 +12,7 @@ const DELAYED = 'delayed'
 export const stomp: Driver = {
   protocol: 'stomp',
   usesQueues: true,
+  creation: { request: 'queue.declare', isChange: true },
   codes: { noPermission: 'security', deletedUser: 'security', quota: DELAYED },
 
   async connect(address, user) {
@@ -40,6 +41,7 @@ export const stomp: Driver = {
     const created = new Set<string>()
     let link = await open()
     return {
+      createTopic: (name) => link.ask('SUBSCRIBE', { id: `queue ${name}`, destination: `/queue/${name}` }),
       async send(topic, text, waitMs) {
         // SEND must show its own refusal
         if (!created.has(topic) && !link.topics.has(topic)) await Promise.allSettled([create(topic)])

@@ -19,6 +19,8 @@ record JmsChecks(ConnectionFactory factory) {
         check("durable", this::durable);
         check("client-ids", this::clientIds);
         check("temporary", this::temporary);
+        check("temporary-topics", this::temporaryTopics);
+        check("delivery-selectors", this::deliverySelectors);
         check("transactions", this::transactions);
         check("redelivery", this::redelivery);
         check("dead-letters", this::deadLetters);
@@ -86,6 +88,31 @@ record JmsChecks(ConnectionFactory factory) {
             refused(JMSException.class, () -> other.consumer(inbox));
             owner.close();
             refused(InvalidDestinationException.class, () -> other.send(inbox, "late"));
+        }
+    }
+
+    private void temporaryTopics(String name) throws Exception {
+        try (var jms = new Jms(factory)) {
+            var topic = jms.session.createTemporaryTopic();
+            try (var consumer = jms.consumer(topic)) {
+                refused(JMSException.class, topic::delete);
+                jms.send(topic, "a");
+                expect(consumer, "a");
+            }
+            topic.delete();
+            refused(JMSException.class, () -> jms.consumer(topic));
+        }
+    }
+
+    private void deliverySelectors(String name) throws Exception {
+        try (var late = new Jms(factory)) {
+            var queue = late.queue(name);
+            var retries = late.session.createConsumer(queue, "JMSRedelivered = TRUE AND JMSXDeliveryCount > 1");
+            late.send(queue, "a");
+            try (var jms = new Jms(factory, CLIENT_ACKNOWLEDGE, null); var first = jms.session.createConsumer(queue, "JMSXDeliveryCount = 1")) {
+                expect(first, "a");
+            }
+            equal(expect(retries, "a").getIntProperty("JMSXDeliveryCount"), 2);
         }
     }
 

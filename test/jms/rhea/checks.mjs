@@ -66,6 +66,15 @@ export const rheaChecks = {
     assert.equal(sender.error.condition, 'amqp:not-found')
   },
 
+  async 'deleted-temporary-topic'(s) {
+    const owner = s.connection.open_sender({ target: { dynamic: true, capabilities: ['temporary-topic'] } })
+    await once(owner, 'sendable')
+    const receiver = await s.receiver({ address: owner.target.address })
+    owner.close()
+    await once(receiver, 'receiver_error')
+    assert.equal(receiver.error.condition, 'amqp:not-found')
+  },
+
   async 'resumed-subscription'(s) {
     const address = `topic://${s.name}`
     const source = { address, durable: 2, filter: rhea.filter.selector('JMSPriority > 4') }

@@ -15,6 +15,10 @@ export function suitesWith(kills) {
   return [
     kit.java('openwire', 'OpenWireChecks', { also }),
     kit.java('openwire5', 'OpenWireChecks', { also, jars: join(FOLDER, 'client5') }),
+    {
+      ...kit.java('users', 'UserChecks', { settings: { amqpDefinitionsFile: join(FOLDER, 'users.json') } }),
+      isTernmqOnly: true,
+    },
     kit.java('qpid', 'QpidChecks', { also }),
     { ...rheaKit.scenes('rhea', rheaChecks), isTernmqOnly: true },
     kit.java('mixed', 'MixedChecks'),

@@ -48,7 +48,7 @@ export class Browser {
     if (message === 'later') return false
     this.#positions.set(cursor, id + 1)
     if (message === 'lost' || expiryOf(rulesOf(this.#queue), cursor, message) <= nowMs) return true
-    if (receiver.accepts?.(message) ?? true)
+    if (receiver.accepts?.(message, cursor.redeliveriesAt(id)) ?? true)
       receiver.deliver(message, {
         isRedelivered: cursor.isRedelivered(id),
         returnCount: cursor.list.returns?.get(id) ?? 0,

@@ -245,7 +245,7 @@ export class Dispatcher {
   #select(cursor: QueueCursor, next: Receiver, message: QueueMessage): void {
     const group = this.consumers.grouper?.groupOf?.(message) ?? 0
     if (group !== 0 || next.accepts) this.#selection ??= new Selection(this.consumers)
-    const owner = this.#selection?.ownerOf(group, message)
+    const owner = this.#selection?.ownerOf(cursor, group, message)
     // this saves the other consumers a look
     const consumer = owner && this.#awaits(owner, cursor, message.id) ? owner : next
     if (this.#selection?.admits(cursor, consumer, message, group, owner) ?? true)

@@ -3,6 +3,7 @@ import { COUNT_MAX } from '../journal/record-window.ts'
 import { IdBits } from '../model/id-bits.ts'
 import type { MessageList } from '../model/queue.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
+import { redeliveriesOf } from '../model/receiver.ts'
 import { NO_ID, type Runs, unionOf, without } from '../model/runs.ts'
 import { Cursor, RUNS_AHEAD, SKIPPED_MAX } from './cursor.ts'
 
@@ -75,6 +76,11 @@ export class QueueCursor {
   isRedelivered(id: number): boolean {
     if (id < this.#earlierEnd) return true
     return (this.#flagsOnlyReturns ? this.list.returns?.has(id) : this.#released?.has(id)) === true
+  }
+
+  /** For a ready message. */
+  redeliveriesAt(id: number): number {
+    return redeliveriesOf(this.list.returns?.get(id) ?? 0, this.isRedelivered(id))
   }
 
   /** The number of ids from a ready one on that one read should cover, for up to `wanted` messages. */

@@ -40,8 +40,9 @@ export class Selection {
     return (this.#lists.get(cursor)?.scans.get(consumer) ?? cursor).head
   }
 
-  ownerOf(group: number, message: QueueMessage): Receiver | undefined {
-    for (const owner of this.#ownersOf(Math.abs(group))) if (owner.accepts?.(message) ?? true) return owner
+  ownerOf(cursor: QueueCursor, group: number, message: QueueMessage): Receiver | undefined {
+    for (const owner of this.#ownersOf(Math.abs(group)))
+      if (owner.accepts?.(message, cursor.redeliveriesAt(message.id)) ?? true) return owner
     return undefined
   }
 
@@ -66,7 +67,7 @@ export class Selection {
   ): boolean {
     const { id } = message
     const bucket = Math.abs(group)
-    const isWanted = owner === consumer || (consumer.accepts?.(message) ?? true)
+    const isWanted = owner === consumer || (consumer.accepts?.(message, cursor.redeliveriesAt(id)) ?? true)
     const isAdmitted = isWanted && (owner ?? consumer) === consumer
     if (isWanted && !isAdmitted) this.#park(cursor, bucket, id)
     if (!isAdmitted) this.#skip(cursor, consumer, id)

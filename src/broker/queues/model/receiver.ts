@@ -13,6 +13,11 @@ export interface Delivery {
   reject(): void
 }
 
+/** How often consumers may have had a message. It changes only at a release. */
+export function redeliveriesOf(returnCount: number, isRedelivered: boolean): number {
+  return returnCount || Number(isRedelivered)
+}
+
 /** Groups with the same hash share their consumer, which bounds the memory. */
 export const GROUP_BUCKETS = 1024
 
@@ -24,8 +29,8 @@ export interface Receiver {
   readonly credit: number
   /** While a queue has such consumers, only one of them gets messages. */
   readonly isExclusive?: boolean
-  /** Other messages stay ready for other consumers. The result for a message never changes. */
-  readonly accepts?: ((message: QueueMessage) => boolean) | undefined
+  /** Other messages stay ready for other consumers. The result depends only on the arguments: see `redeliveriesOf`. */
+  readonly accepts?: ((message: QueueMessage, redeliveries: number) => boolean) | undefined
   /**
    * A group, 1 to `GROUP_BUCKETS`, stays with one consumer. 0: none. Negative: the last message of that group.
    * The result is the same for all consumers.

@@ -111,11 +111,9 @@ export abstract class Link {
             KIND_CAPABILITIES.findIndex((each) => capabilities.includes(each)),
           )
         : undefined
-    const destination: Destination = {
-      kind: capabilities.some((each) => each.endsWith('topic')) ? 'tempTopic' : 'tempQueue',
-      name: this.client.parts.random.bytes(16).toString('hex'),
-    }
-    this.client.destinations.create(destination)
+    const destination = this.client.destinations.createTemporary(
+      capabilities.some((each) => each.endsWith('topic')) ? 'tempTopic' : 'tempQueue',
+    )
     this.#dynamic = destination
     this.terminus = { ...terminus, address: addressOf(destination) }
     return destination

@@ -1,4 +1,4 @@
-import { subjectOf } from '../../../access/host-permit.ts'
+import { HostDenial, subjectOf } from '../../../access/host-permit.ts'
 import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
 import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
 import { JMS_ARGUMENT, OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
@@ -21,9 +21,14 @@ import { Refusal } from '../model/refusal.ts'
 /** A transient queue survives a leader change without its consumers. */
 const ORPHAN_MS_MAX = 60_000
 
+/** Begins the names that the broker gives to temporary destinations. ActiveMQ's client has a host name there. */
+const OWN_PREFIX = 'ID:ternmq~'
+
 /** Finds and creates the queues of a client, with its permissions. Temporary destinations need none. */
 export class Destinations {
   readonly #session: Session
+  /** The name of the last temporary destination that the client has named itself. */
+  #reserved: string | undefined
 
   constructor(session: Session) {
     this.#session = session
@@ -76,17 +81,48 @@ export class Destinations {
     return this.declare(name, lifetime, 'queue', topic ? [bindingOf(topic, name)] : [])
   }
 
-  /** A temporary destination ends with this connection. A topic needs no creation. */
+  /** Creates a destination that the client has named. A topic needs no creation. */
   create(destination: Destination): void {
-    if (isTemporary(destination)) this.declare(keyOf(destination), 'connection', 'temporary')
-    else if (destination.kind === 'queue') this.queueOf(destination.name)
+    const { host, parts, permit } = this.#session
+    const { kind, name } = destination
+    if (kind === 'queue') this.queueOf(name)
+    if (!isTemporary(destination)) return
+    if (
+      name.startsWith(OWN_PREFIX) ||
+      !parts.broker.jms.temporaryNames.isFreeFor(permit.login.name, host.name, name)
+    ) {
+      const reason = `the name of the temporary destination ${name} is reserved for another client`
+      permit.login.caller.logRefusal(reason)
+      throw new HostDenial(reason, subjectOf('queue', keyOf(destination)), 'configure')
+    }
+    this.declare(keyOf(destination), 'connection', 'temporary')
+    if (!parts.accounts.isOpen) this.#reserved = name
+    this.renewReservation()
   }
 
-  /** @param endsConsumers otherwise a queue with consumers is refused */
+  /** It ends with this connection, and no client can create its name again. */
+  createTemporary(kind: 'tempQueue' | 'tempTopic'): Destination {
+    // ActiveMQ's client reads such a name as a connection id and a number
+    const destination = {
+      kind,
+      name: `${OWN_PREFIX}${this.#session.parts.random.bytes(16).toString('hex')}:1`,
+    }
+    this.declare(keyOf(destination), 'connection', 'temporary')
+    return destination
+  }
+
+  /** Also called when the connection ends, because old reservations are dropped first. */
+  renewReservation(): void {
+    const { host, parts, permit } = this.#session
+    if (this.#reserved !== undefined && parts.broker.queues.isServing)
+      parts.broker.jms.temporaryNames.reserve(permit.login.name, host.name, this.#reserved)
+  }
+
+  /** @param endsConsumers otherwise a destination with consumers is refused */
   delete(destination: Destination, endsConsumers = false): void {
     const { host, permit } = this.#session
     const name = keyOf(destination)
-    if (destination.kind === 'queue') permit.require('configure', 'queue', name)
+    if (destination.kind === 'queue') this.#admitDeletion(name)
     else if (!isTemporary(destination)) return
     host.queues.delete(name, this.#session, { ifUnused: !endsConsumers })
     if (destination.kind === 'queue') permit.audit('queue.delete', subjectOf('queue', name))
@@ -143,6 +179,18 @@ export class Destinations {
         'resource',
         `cannot create ${name}: the virtual host has reached jmsQueuesMax or max-queues (${limit})`,
       )
+  }
+
+  /** `Session.refusalOf` would audit it as a creation. */
+  #admitDeletion(name: string): void {
+    const { permit } = this.#session
+    try {
+      permit.require('configure', 'queue', name)
+    } catch (error) {
+      if (!(error instanceof HostDenial)) throw error
+      permit.audit('queue.delete', error.subject, '', 'refused')
+      throw new Refusal('security', error.message)
+    }
   }
 
   #temporary(destination: Destination): Queue {

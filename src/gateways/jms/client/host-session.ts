@@ -23,6 +23,9 @@ import type { Transaction } from './transaction.ts'
 /** The list of all clients must fit into one frame. */
 const SHOWN_LENGTH = 255
 
+/** What the audit log calls a request that lacks this permission. */
+const REQUESTS = { configure: 'queue.declare', write: 'send', read: 'consume' } as const
+
 /** What a connection holds in its virtual host, and how the tools see it. */
 export class HostSession<Token> implements ConsumerOwner, HostConnection {
   readonly parts: JmsParts
@@ -92,6 +95,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     this.transactions.clear()
     for (const consumer of this.consumers) consumer.close()
     for (const key of this.#claims) this.parts.broker.jms.holders.delete(key)
+    this.destinations.renewReservation()
     this.host.disconnect(this)
   }
 
@@ -107,7 +111,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
   }
 
   refusalOf(error: unknown): Refusal {
-    if (error instanceof HostDenial) this.permit.audit('access', error.subject, '', 'refused')
+    if (error instanceof HostDenial) this.permit.audit(REQUESTS[error.action], error.subject, '', 'refused')
     return refusalOf(error, this.parts.log)
   }
 

@@ -1,7 +1,7 @@
 import { OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import type { Delivery } from '../../../broker/queues/model/receiver.ts'
+import { type Delivery, redeliveriesOf } from '../../../broker/queues/model/receiver.ts'
 import {
   type Destination,
   exchangeOf,
@@ -111,7 +111,7 @@ export class JmsConsumer implements ReaderOwner {
     const { storedMs, ttlMs } = message
     const isSettled = this.order.isPresettled || this.order.isBrowser
     dispatch.tag++
-    dispatch.redeliveries = delivery.returnCount || Number(delivery.isRedelivered)
+    dispatch.redeliveries = redeliveriesOf(delivery.returnCount, delivery.isRedelivered)
     dispatch.expiresMs = ttlMs < 0 ? 0 : storedMs + ttlMs + parts.broker.queues.state.shiftMs
     dispatch.destination = destination
     if (!isSettled) this.held.add(dispatch.tag, delivery)
@@ -141,6 +141,9 @@ export class JmsConsumer implements ReaderOwner {
     if (queues.some(isPattern)) this.#watch(queues.filter(isPattern))
     if (topics.length > 0)
       this.#add(session.subscriptions.open({ ...order, destinations: topics }, order.subscription), undefined)
+    // the empty queue of a temporary topic counts its consumers, and ends them when it is deleted
+    for (const topic of topics)
+      if (topic.kind === 'tempTopic') this.#add(session.host.queues.get(keyOf(topic), session), topic)
   }
 
   #openQueue(given: Destination): void {

@@ -50,7 +50,12 @@ export class QueueReader implements Receiver {
     this.priority = order.priority ?? 0
     this.isExclusive = order.isExclusive ?? false
     this.accepts =
-      destination && selector && ((message) => selector(hosts.formats.jms(message.format).headOf(message)))
+      destination &&
+      selector &&
+      ((message, redeliveries) => {
+        const head = hosts.formats.jms(message.format).headOf(message)
+        return selector(redeliveries > 0 ? { ...head, redeliveries } : head)
+      })
     const options = { isExclusive: false, needsAck: true, prefetch: order.prefetch, arguments: NO_FIELDS }
     this.subscription = order.isBrowser
       ? queues.watch(queue, this)

@@ -10,14 +10,12 @@ const LIST_MAX = 64
 /** Translates the addresses of one connection, which has its own names for its temporary destinations. */
 export class AddressBook {
   readonly #client: Client
-  readonly #session: string
   readonly #temporary = new Map<string, Destination>()
   /** By the names of the destinations. */
   readonly #ownAddresses = new Map<string, string>()
 
-  constructor(client: Client, session: string) {
+  constructor(client: Client) {
     this.#client = client
-    this.#session = session
   }
 
   isNewTemporaryQueue(address: string): boolean {
@@ -54,13 +52,12 @@ export class AddressBook {
         'destination',
         `a destination must begin with /queue/, /topic/, /temp-queue/, /temp-topic/, /exchange/ or /amq/queue/, got '${address.slice(0, 255)}'`,
       )
-    // ActiveMQ's client reads such a name as a connection id and a number
-    const name = `${this.#session}:${this.#temporary.size + 1}`
-    const created: Destination = { kind: this.isNewTemporaryQueue(address) ? 'tempQueue' : 'tempTopic', name }
-    this.#client.destinations.create(created)
+    const created = this.#client.destinations.createTemporary(
+      this.isNewTemporaryQueue(address) ? 'tempQueue' : 'tempTopic',
+    )
     this.#client.peer.countMemory(2 * entryBytes(address))
     this.#temporary.set(address, created)
-    this.#ownAddresses.set(name, address)
+    this.#ownAddresses.set(created.name, address)
     return created
   }
 }

@@ -32,7 +32,7 @@ export class StompSession {
   constructor(client: Client, writer: StompWriter) {
     this.id = `ID:stomp-${client.parts.random.bytes(10).toString('hex')}`
     this.#client = client
-    this.#addresses = new AddressBook(client, this.id)
+    this.#addresses = new AddressBook(client)
     this.#subscribers = new Subscribers(client, writer, this.#addresses)
   }
 
