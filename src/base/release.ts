@@ -21,14 +21,15 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.11.0',
-  level: 10,
+  version: '0.12.0',
+  level: 11,
   features: [
     'catalogue',
     'client-pull-quotas',
     'consumer-protocol',
     'early-times',
     'hashed-users',
+    'held-records',
     'host-users',
     'jms',
     'kafka-cluster',
@@ -62,6 +63,7 @@ export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
   8: '0.9.0',
   9: '0.10.0',
   10: '0.11.0',
+  11: '0.12.0',
 }
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */

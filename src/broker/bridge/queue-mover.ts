@@ -70,7 +70,7 @@ export class QueueMover {
             if (result.error || isLate) return
             const message = parts.hosts.formats.plain(stored)
             writer.check(topic, message)
-            this.#awaitDemand(result, writer.writeByKey(topic, message))
+            this.#awaitDemand(result, writer.writeByKey(topic, message, true))
             delivery.ack()
             result.moved++
           } catch (error) {

@@ -82,7 +82,7 @@ export class TopicBridge implements HostExtension {
       if (exchange.type === DELAYED_TYPE) this.delays.store(route, exchange)
       else route.outcome |= this.exchange.store(route) << DEMAND_SHIFT
     }
-    for (const queue of route.streams) route.outcome |= this.streams.store(queue, route.plain) << DEMAND_SHIFT
+    for (const queue of route.streams) route.outcome |= this.streams.store(queue, route) << DEMAND_SHIFT
   }
 
   deliver(route: Route): void {

@@ -41,7 +41,7 @@ export class HostPublisher {
     return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher')
   }
 
-  /** Like `publish`, but if one queue is full, no destination gets the message. */
+  /** Like `publish`, but all destinations get the message or none, also if a queue is full or the broker crashes. */
   publishWhole(message: QueueMessage, actor: Actor): number {
     return this.#publish(this.#exchangeFor(message.exchange), message, actor, 'publisher', undefined, true)
   }
@@ -57,7 +57,9 @@ export class HostPublisher {
 
   /** Finds the destinations of a message for `storeAll`. As in RabbitMQ, later changes of bindings do not apply. */
   route(message: QueueMessage): RouteFinder {
-    return new RouteFinder(this.#state).find(this.#exchangeFor(message.exchange), message, 'publisher')
+    const route = new RouteFinder(this.#state).find(this.#exchangeFor(message.exchange), message, 'publisher')
+    route.isAtomic = true
+    return route
   }
 
   /** Like `route`, for `store` after the `delayMs` of a message. Undefined if its exchange was deleted. */
@@ -149,6 +151,7 @@ export class HostPublisher {
   #storeWhole(route: RouteFinder): number {
     const { engine } = this.#state.parts
     const { message, queues } = route
+    route.isAtomic = true
     if (queues.length > 1 || route.needsExtension)
       // the full queue alone gets the attempt, to count it and to apply its overflow rule
       for (const queue of queues)

@@ -37,6 +37,7 @@ export class RouteFinder implements Route, Walk {
   hasPublisher = false
   wasPermitted = false
   isDelayed = false
+  isAtomic = false
   outcome = 0
   readonly #state: HostState
   readonly #pending: ExchangeDefinition[] = []
@@ -82,6 +83,7 @@ export class RouteFinder implements Route, Walk {
     this.hasPublisher = sender === 'publisher'
     this.wasPermitted = sender === 'permitted'
     this.isDelayed = this.hasPublisher && message.delayMs > 0
+    this.isAtomic = !this.hasPublisher
     if (exchange.name !== '') {
       this.#visit = ++RouteFinder.#visits
       this.#first = exchange

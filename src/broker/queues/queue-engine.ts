@@ -86,9 +86,15 @@ export class QueueEngine extends EngineLifecycle {
     this.requireTerm().journal.open(isUrgent).definition(kind, text)
   }
 
-  /** Ends the entry, so that it precedes later records in the log. No operation may be half done. */
+  /**
+   * Ends the entry, so that it precedes later records in the log. No operation may be half done.
+   * @throws MqError busy, notWritable if the log has not taken it
+   */
   seal(): void {
-    this.requireTerm().journal.seal()
+    const { journal } = this.requireTerm()
+    journal.seal()
+    if (journal.obstacle) throw journal.obstacle
+    if (!journal.isExact) throw new MqError('notWritable', 'a change of the queues could not be written')
   }
 
   /**

@@ -52,7 +52,13 @@ export class Term {
     const parts = { ...given, state, scope: this.scope }
     const { base = 0, spareBase = 0, leftBytes = growthBytesOf(store) } = bases ?? {}
     const next = { base, spareBase, leftBytes: lostAt < 0 ? leftBytes : 0 }
-    const journal = new JournalWriter(parts, state, next, { sealing: () => this.#sealing(), failed })
+    const journal = new JournalWriter(parts, state, next, {
+      sealing: () => this.#sealing(),
+      sealed: () => {
+        for (const listener of given.listeners) listener.sealed?.()
+      },
+      failed,
+    })
     const edits = new ListEdits(journal)
     this.#parts = parts
     this.#state = state

@@ -4,10 +4,11 @@ import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import { NO_KEYS, type QueueMessage } from '../queues/model/queue-message.ts'
 import type { Definitions } from '../queues/model/queue-owner.ts'
+import { SHELF_OWNER } from '../queues/model/queue-owner.ts'
 import type { Delivery, Receiver, Subscription } from '../queues/model/receiver.ts'
 import { type DeliveryParts, RETRY_MS } from './delivery/delivery-parts.ts'
 import type { Router, Routing } from './delivery/router.ts'
-import { KINDS, SHELF_OWNER, SPACES, shapeOf } from './state/parts.ts'
+import { KINDS, SPACES, shapeOf } from './state/parts.ts'
 import { type Route, Session } from './state/session.ts'
 
 /** A message for more subscriptions of persistent sessions is a broadcast. */

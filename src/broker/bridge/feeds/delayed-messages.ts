@@ -68,8 +68,8 @@ export class DelayedMessages {
     this.#access.writer.check(this.#open(host, exchange), message)
   }
 
-  store({ headers, host, message }: Route, exchange: ExchangeDefinition): void {
-    this.#hold(this.#open(host, exchange), message, delayMsOf(headers))
+  store({ headers, host, isAtomic, message }: Route, exchange: ExchangeDefinition): void {
+    this.#hold(this.#open(host, exchange), message, delayMsOf(headers), isAtomic)
   }
 
   /** For `Route.isDelayed`. */
@@ -80,10 +80,11 @@ export class DelayedMessages {
   }
 
   storeSend({ host, message }: Route, mayReachTopic: boolean): void {
-    this.#hold(this.#open(host), this.#sends.wrap(message, mayReachTopic), Math.ceil(message.delayMs))
+    // its ticket ties it to the entry
+    this.#hold(this.#open(host), this.#sends.wrap(message, mayReachTopic), Math.ceil(message.delayMs), false)
   }
 
-  #hold(due: Topic, message: QueueMessage, delayMs: number): void {
+  #hold(due: Topic, message: QueueMessage, delayMs: number, isAtomic: boolean): void {
     const { store, topics } = this.#access.parts
     store.renewStoreTime()
     const outMs = timerOutMsAt(store.time.wallMs(store.nextStoreTimestampMs) + delayMs)
@@ -95,10 +96,12 @@ export class DelayedMessages {
         [PropertyName.REAL_QID, '0'],
       ]),
     )
-    this.#access.writer.write(topics.require(SystemTopic.TIMER), message, {
-      ...ONLY_ORIGIN,
-      systemProperties,
-    })
+    this.#access.writer.write(
+      topics.require(SystemTopic.TIMER),
+      message,
+      { ...ONLY_ORIGIN, systemProperties },
+      isAtomic,
+    )
   }
 
   deleted(host: string, exchange: ExchangeDefinition): void {

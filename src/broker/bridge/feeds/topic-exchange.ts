@@ -58,7 +58,7 @@ export class TopicExchange implements Audience {
   /** @returns as `RecordWriter.write` */
   store(route: Route): number {
     const topic = this.topicFor(route)
-    return topic ? this.#access.writer.writeByKey(topic, route.plain, this.#access.mark) : 0
+    return topic ? this.#access.writer.writeByKey(topic, route.plain, route.isAtomic, this.#access.mark) : 0
   }
 
   get hasBindings(): boolean {

@@ -1,6 +1,5 @@
 // What the copies in both directions share.
 import { MqError, messageOf } from '../../../base/errors.ts'
-import type { QueueView } from '../../view/queue-view.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
 
 /** How long a source holds a poll, and how long a caller waits for any result. */
@@ -8,27 +7,6 @@ export const HOLD_MS = 3000
 export const CALL_MS = 8000
 
 const RETRY_MS = { first: 20, max: 1000 } as const
-
-/** Reads the next records of a queue into a buffer of their own. */
-export async function readFrom(
-  { log, views: { ranges } }: BridgeParts,
-  view: QueueView,
-  from: number,
-): Promise<{ readonly records: Buffer; readonly next: number }> {
-  let next = Math.max(from, view.start)
-  if (next > from)
-    log.warn(
-      { topic: view.queue.topic, count: next - from },
-      'a topic has deleted messages before another group got them',
-    )
-  while (next < view.end) {
-    const loading = ranges.read(view, { from: next, bytesMax: Number.POSITIVE_INFINITY })
-    next = Math.max(ranges.next, next)
-    if (!loading) return { records: Buffer.from(ranges.buffer.subarray(0, ranges.bytes)), next }
-    await loading
-  }
-  return { records: Buffer.alloc(0), next }
-}
 
 /**
  * Waits until all readable records are synced or on a replica. After a loss, other records would get their offsets.

@@ -13,8 +13,9 @@ import { shuttingDown } from '../../shutting-down.ts'
 import type { QueueView } from '../../view/queue-view.ts'
 import { queueCountOf } from '../feeds/feeds.ts'
 import { isRoutedFor } from '../records/message-origin.ts'
+import { readFrom } from '../records/stored-records.ts'
 import { readWaitMs } from '../topics/topic-tail.ts'
-import { HOLD_MS, makeDurable, readFrom } from './copying.ts'
+import { HOLD_MS, makeDurable } from './copying.ts'
 import type { GroupParts } from './group-parts.ts'
 
 /** A batch ends with the read that exceeds this. */

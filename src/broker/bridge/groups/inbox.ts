@@ -4,9 +4,10 @@ import type { OutboxBatch } from '../../../protocol/peer/copy-calls.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import { QUEUES } from '../../queues/journal/queue-topic.ts'
 import type { Receipt } from '../model/other-groups.ts'
+import { contentIn } from '../records/stored-records.ts'
 import type { GroupParts } from './group-parts.ts'
 import { PlainInbox } from './plain-inbox.ts'
-import { type Copy, completed, contentIn, newCopies } from './receipts.ts'
+import { type Copy, completed, newCopies } from './receipts.ts'
 
 /**
  * Stores each record of an outbox once. The log gets a receipt with the planned places, the records, and a final
@@ -57,11 +58,10 @@ export class Inbox {
     const copies = newCopies(this.#parts, records, receipt, topic)
     const record = new RecordScan()
     let { bornMs, next } = receipt
+    access.held.check()
     engine.checkPublish(0)
     receipts.set(outbox, { ...receipt, planned: this.#placesFor(copies, topic) })
     engine.seal()
-    // this throws if the log has not taken the receipt
-    engine.checkPublish(0)
     try {
       for (const { at, queueId } of copies) {
         record.readChecked(records, at)
@@ -75,10 +75,11 @@ export class Inbox {
   }
 
   #placesFor(copies: readonly Copy[], { queues }: Topic): Receipt['planned'] {
+    const { access, store } = this.#parts
     const counts = new Map<number, number>()
     for (const { queueId } of copies) counts.set(queueId, (counts.get(queueId) ?? 0) + 1)
     return Array.from(counts, ([queueId, count]) => {
-      const from = this.#parts.store.queues.queue(queues, queueId).nextOffset
+      const from = access.held.nextOffsetOf(store.queues.queue(queues, queueId))
       return { queueId, from, end: from + count }
     })
   }

@@ -5,8 +5,9 @@ import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueFollower } from '../../pull/queue-watches.ts'
 import type { QueueView } from '../../view/queue-view.ts'
 import type { OutboxSlot } from '../model/other-groups.ts'
+import { readFrom } from '../records/stored-records.ts'
 import { copyMarkText } from './copy-mark.ts'
-import { CALL_MS, keepCopying, makeDurable, readFrom } from './copying.ts'
+import { CALL_MS, keepCopying, makeDurable } from './copying.ts'
 import type { GroupParts, OutboxTarget } from './group-parts.ts'
 
 /** Time after which copied records are deleted. A new leader sends the others again. */
@@ -45,7 +46,8 @@ export class Outbox implements QueueFollower {
   }
 
   slotFor(queueId: number): OutboxSlot {
-    const mark = { outbox: idOf(this.topic), offset: this.#view.queue.nextOffset, queueId }
+    const offset = this.#parts.access.held.nextOffsetOf(this.#view.queue)
+    const mark = { outbox: idOf(this.topic), offset, queueId }
     return { outbox: this.topic, systemProperties: copyMarkText(mark) }
   }
 

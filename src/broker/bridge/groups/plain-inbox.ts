@@ -5,9 +5,10 @@ import type { AppendOutcome } from '../../../store/append/pending-appends.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import { RecordSender } from '../../send/record-sender.ts'
 import type { Receipt } from '../model/other-groups.ts'
+import { contentIn } from '../records/stored-records.ts'
 import { HOLD_MS, makeDurable } from './copying.ts'
 import type { GroupParts } from './group-parts.ts'
-import { completed, contentIn, newCopies } from './receipts.ts'
+import { completed, newCopies } from './receipts.ts'
 
 /** How far the clock of an outbox may be ahead of this broker's. */
 const AHEAD_MS_MAX = 60_000

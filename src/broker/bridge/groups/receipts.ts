@@ -1,14 +1,12 @@
 // How an inbox tells new records from those that it has stored.
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import { crcPropertyAt } from '../../../protocol/message/record-draft.ts'
-import { type RecordScan, recordsIn } from '../../../protocol/message/record-scan.ts'
+import { recordsIn } from '../../../protocol/message/record-scan.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
-import type { MessageContent } from '../../send/record-sender.ts'
 import { shuttingDown } from '../../shutting-down.ts'
 import type { Receipt } from '../model/other-groups.ts'
+import { readFrom } from '../records/stored-records.ts'
 import { readCopyMark } from './copy-mark.ts'
-import { readFrom } from './copying.ts'
 import type { GroupParts } from './group-parts.ts'
 
 export interface Copy {
@@ -32,17 +30,6 @@ export function newCopies(
       copies.push({ at: record.at, queueId: mark.queueId % Math.max(config.writeQueueNums, 1) })
   }
   return copies
-}
-
-export function contentIn({
-  bodyAt,
-  bodyEnd,
-  buffer,
-  propertiesAt,
-  propertiesEnd,
-}: RecordScan): MessageContent {
-  const properties = buffer.subarray(propertiesAt, crcPropertyAt(buffer, propertiesAt, propertiesEnd))
-  return { body: buffer, bodyAt, bodyEnd, properties, propertiesEnd: properties.length, mayHaveKeys: true }
 }
 
 /** Completes a receipt with the marks at its planned places. All records there must be readable. */

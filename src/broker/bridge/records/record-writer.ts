@@ -12,17 +12,23 @@ import { type MessageContent, RecordSender } from '../../send/record-sender.ts'
 import { SESSION_FORMAT } from '../../sessions/model/names.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
 import type { Destination } from '../model/other-groups.ts'
+import type { HeldRecords } from './held-records.ts'
 import { ROUTED_EVERYWHERE } from './message-origin.ts'
 import { contentOf } from './record-form.ts'
 import { type RecordHeaders, recordHeadersOf } from './record-headers.ts'
 
-/** Stores queue messages in topics. `QueueEngine.whenStored` covers the records, and queues share their bodies. */
+/**
+ * Stores queue messages in topics. `QueueEngine.whenStored` covers the records, and queues share their bodies.
+ * For `isAtomic`, see `Route`.
+ */
 export class RecordWriter {
   readonly #parts: BridgeParts
+  readonly #held: HeldRecords
   readonly #sender: RecordSender
 
-  constructor(parts: BridgeParts) {
+  constructor(parts: BridgeParts, held: HeldRecords) {
     this.#parts = parts
+    this.#held = held
     this.#sender = new RecordSender(parts)
   }
 
@@ -56,6 +62,7 @@ export class RecordWriter {
     const refusal = this.refusalOf(topic, message)
     if (refusal) throw refusal
     if (engine.refusal !== undefined) throw new MqError('notWritable', engine.refusal)
+    this.#held.check()
     if (quotas.has('send') && quotas.waitMs('send', { topic: topic.name }, clock.monoMs()) > 0)
       throw new MqError('busy', quotaExceeded({ topic: topic.name }))
     if ('config' in topic) this.#checkReplicas(topic)
@@ -73,24 +80,30 @@ export class RecordWriter {
   }
 
   /** Writes to the queue that the JMS group chooses, or else the routing key. */
-  writeByKey(topic: Destination, message: QueueMessage, mark = ROUTED_EVERYWHERE): number {
+  writeByKey(topic: Destination, message: QueueMessage, isAtomic: boolean, mark = ROUTED_EVERYWHERE): number {
     const { headers, key, needsOrigin } = this.headersOf(message, tagOf(topic, message.key))
-    return this.#place(topic, message, { key, headers, needsOrigin, mark })
+    return this.#place(topic, message, { key, headers, needsOrigin, mark }, isAtomic)
   }
 
   /** For the message of a session. Its name is the key of the record, and chooses the queue. */
-  writeByName(topic: Destination, message: QueueMessage, mark: string): number {
+  writeByName(topic: Destination, message: QueueMessage, isAtomic: boolean, mark: string): number {
     const { key } = message
     const { headers } = this.headersOf(message, tagOf(topic, key.replaceAll('/', '.')))
-    return this.#place(topic, message, { key, headers, needsOrigin: false, mark })
+    return this.#place(topic, message, { key, headers, needsOrigin: false, mark }, isAtomic)
   }
 
   /** @returns the bit from `QueueEngine.demand`; 0 if the settings of the topic need none */
-  write(topic: Topic, message: QueueMessage, shown: RecordHeaders, queueId = 0): number {
-    const { clock, engine } = this.#parts
-    engine.shareBody(message, this.append(topic, queueId, contentOf(message, shown), clock.nowMs()))
+  write(topic: Topic, message: QueueMessage, shown: RecordHeaders, isAtomic: boolean, queueId = 0): number {
+    const { clock, engine, store } = this.#parts
+    const queue = store.queues.queue(topic.queues, queueId)
+    const offset = this.#held.nextOffsetOf(queue)
+    const content = contentOf(message, shown)
+    const position = this.#held.takes(isAtomic)
+      ? this.#held.hold(topic, queue, content, message)
+      : this.append(topic, queueId, content, clock.nowMs())
+    engine.shareBody(message, position)
     if (!topic.isSystem) this.#charge(topic, message)
-    return this.#demand(topic)
+    return this.#demand(topic, offset)
   }
 
   /** Must follow a `QueueEngine.checkPublish`. @returns the log position */
@@ -105,12 +118,13 @@ export class RecordWriter {
     return this.#parts.engine.demand(this.#copiesFor(topic), true)
   }
 
-  #place(topic: Destination, message: QueueMessage, shown: RecordHeaders): number {
+  #place(topic: Destination, message: QueueMessage, shown: RecordHeaders, isAtomic: boolean): number {
     const hash = hashOf(message)
-    if ('config' in topic) return this.write(topic, message, shown, hash % topic.config.writeQueueNums)
+    if ('config' in topic)
+      return this.write(topic, message, shown, isAtomic, hash % topic.config.writeQueueNums)
     const { outbox, systemProperties } = topic.slotFor(hash)
     this.#charge(topic, message)
-    return this.write(outbox, message, { ...shown, systemProperties })
+    return this.write(outbox, message, { ...shown, systemProperties }, isAtomic)
   }
 
   #charge({ name }: Destination, message: QueueMessage): void {
@@ -120,10 +134,10 @@ export class RecordWriter {
       quotas.charge('send', { topic: name }, { messages: 1, bytes, nowMs: clock.monoMs() })
   }
 
-  #demand(topic: Topic): number {
+  #demand(topic: Topic, offset: number): number {
     const { confirmations, engine, policies, store } = this.#parts
     const copies = this.#copiesFor(topic)
-    const needsSync = isSyncDue(policies.of(topic.name), this.#sender.queue.nextOffset - 1, 1, store.settings)
+    const needsSync = isSyncDue(policies.of(topic.name), offset, 1, store.settings)
     if (!needsSync && copies <= confirmations.usualCopies) return 0
     return engine.demand(copies, needsSync)
   }

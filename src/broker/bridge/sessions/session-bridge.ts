@@ -48,7 +48,7 @@ export class SessionBridge implements Crossing, Audience {
       this.#access.writer.check(topic, message)
     } else this.#noteMissedTopic(message.key, permit)
     const route = this.#exchange.hasBindings ? this.#checkedRoute(message, qos, permit, topic) : undefined
-    const outcome = topic ? ROUTED | (this.#write(topic, message) << DEMAND_SHIFT) : 0
+    const outcome = topic ? ROUTED | (this.#write(topic, message, qos) << DEMAND_SHIFT) : 0
     return route ? outcome | this.#store(route, message) : outcome
   }
 
@@ -114,12 +114,13 @@ export class SessionBridge implements Crossing, Audience {
     return mapping && this.#access.destination(mapping.topic)
   }
 
-  #write(topic: Destination, message: QueueMessage): number {
+  #write(topic: Destination, message: QueueMessage, qos: Qos): number {
     const { mark, writer } = this.#access
     // a mapping works in one direction
     return writer.writeByName(
       topic,
       message,
+      qos === 2,
       firstLevelOf(message.key) === topic.name ? mark : ROUTED_EVERYWHERE,
     )
   }
@@ -159,6 +160,7 @@ export class SessionBridge implements Crossing, Audience {
     const converted = forExchange(hosts.formats, message, key, qos)
     const route = hosts.find(DEFAULT_HOST)?.publisher.checkForward(TOPIC_EXCHANGE, converted, accepts)
     if (!route?.outcome) return undefined
+    route.isAtomic = qos === 2
     engine.checkPublish(recordBytesMax(message))
     return route
   }

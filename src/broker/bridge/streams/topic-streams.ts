@@ -1,6 +1,6 @@
 import type { ConsumerOptions } from '../../exchanges/model/clients.ts'
 import { HostError, titleOf, unmet } from '../../exchanges/model/host-error.ts'
-import type { Streams } from '../../exchanges/model/host-extension.ts'
+import type { Route, Streams } from '../../exchanges/model/host-extension.ts'
 import type { Table } from '../../exchanges/model/table.ts'
 import { declarationOf } from '../../exchanges/rules/queue-arguments.ts'
 import type { Queue } from '../../queues/model/queue.ts'
@@ -66,13 +66,13 @@ export class TopicStreams implements Streams {
   }
 
   /** @returns as `RecordWriter.write` */
-  store(queue: Queue, message: QueueMessage): number {
+  store(queue: Queue, { isAtomic, plain: message }: Route): number {
     const { parts, writer } = this.#access
     const { counts, topic } = this.#streamOf(queue)
     const shown = topic.isSystem
       ? ONLY_ORIGIN
       : { ...writer.headersOf(message, message.key), needsOrigin: true }
-    const demand = writer.write(topic, message, shown)
+    const demand = writer.write(topic, message, shown, isAtomic)
     counts.published++
     parts.engine.totals.published++
     return demand

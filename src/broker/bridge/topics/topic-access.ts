@@ -3,15 +3,17 @@ import type { Topic } from '../../metadata/topic-table.ts'
 import { QueueWatches } from '../../pull/queue-watches.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
 import type { Destination, OtherGroups } from '../model/other-groups.ts'
+import { HeldRecords } from '../records/held-records.ts'
 import { ROUTED_EVERYWHERE, routedAt } from '../records/message-origin.ts'
 import { RecordReader } from '../records/record-reader.ts'
 import { RecordWriter } from '../records/record-writer.ts'
 import { HostTopics } from './host-topics.ts'
 
-/** What streams, feeds and delays share. A broker that uses none of them creates no buffers and no listeners. */
+/** What streams, feeds and delays share. A broker that uses none of them creates no buffers. */
 export class TopicAccess {
   readonly parts: BridgeParts
   readonly hostTopics: HostTopics
+  readonly held: HeldRecords
   others: OtherGroups | undefined
   #reader: RecordReader | undefined
   #writer: RecordWriter | undefined
@@ -20,6 +22,9 @@ export class TopicAccess {
   constructor(parts: BridgeParts) {
     this.parts = parts
     this.hostTopics = new HostTopics(parts)
+    this.held = new HeldRecords(parts, (topic, { bornMs, content, queueId }) =>
+      this.writer.append(topic, queueId, content, bornMs),
+    )
   }
 
   /** Finds a topic that messages may cross to and from. Those of the broker, of groups and of streams have other permissions. */
@@ -45,7 +50,7 @@ export class TopicAccess {
   }
 
   get writer(): RecordWriter {
-    this.#writer ??= new RecordWriter(this.parts)
+    this.#writer ??= new RecordWriter(this.parts, this.held)
     return this.#writer
   }
 

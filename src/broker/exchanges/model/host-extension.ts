@@ -28,6 +28,11 @@ export interface Route {
   readonly wasPermitted: boolean
   /** Whether the extension keeps it for its `delayMs`. Then it has no queues, and its other destinations are only checked. */
   readonly isDelayed: boolean
+  /**
+   * Whether a crash must leave the message in topics and streams only together with the other changes of its entry in the
+   * journal. That stores its body twice, so it is false for a single publish that may be repeated anyway.
+   */
+  readonly isAtomic: boolean
   readonly queues: readonly Queue[]
   readonly streams: readonly Queue[]
   /** The exchanges at which the extension has claimed the message. */

@@ -37,6 +37,8 @@ export interface JournalParts {
 interface JournalEvents {
   /** Makes the last changes of an entry. @returns a function for the time when consumers may see it */
   sealing(): () => void
+  /** See `QueueListener`. */
+  sealed(): void
   /** Called when the log has taken back records, so that the state is ahead of it for good. */
   failed(): void
 }
@@ -186,6 +188,7 @@ export class JournalWriter implements AppendWaiter {
     this.#unsent.push(entry)
     this.#unreadable.push(entry)
     this.#send()
+    this.#events.sealed()
   }
 
   /** For all records on which an entry depends. */

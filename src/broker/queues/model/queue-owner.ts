@@ -1,6 +1,6 @@
 import type { Queue } from './queue.ts'
 import type { QueueMessage } from './queue-message.ts'
-import type { DeathReason, QueueRules } from './queue-rules.ts'
+import { type DeathReason, PLAIN_RULES, type QueueRules } from './queue-rules.ts'
 
 /** The layer above the engine, which gives a meaning to `QueueShape.details`. */
 export interface QueueOwner {
@@ -11,6 +11,11 @@ export interface QueueOwner {
    */
   deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean
 }
+
+const SHELF_RULES: QueueRules = { ...PLAIN_RULES, expires: false }
+
+/** For queues from which the engine removes nothing by itself. */
+export const SHELF_OWNER: QueueOwner = { rulesOf: () => SHELF_RULES, deadLetter: () => true }
 
 /**
  * State of a higher layer that the journal keeps. Each text sets or deletes one item, and must be valid without any
@@ -35,4 +40,6 @@ export interface QueueListener {
   deleted?(queue: Queue): void
   /** The last call in which changes join the present entry of the journal. */
   sealing?(): void
+  /** Called right after that. What it appends follows the entry, unless `QueueEngine.seal` throws. */
+  sealed?(): void
 }

@@ -2,8 +2,6 @@ import type { Clock, Logger } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
 import type { TimingWheel } from '../../../base/timing-wheel.ts'
 import type { QueueShape } from '../../queues/model/queue.ts'
-import type { QueueOwner } from '../../queues/model/queue-owner.ts'
-import { PLAIN_RULES, type QueueRules } from '../../queues/model/queue-rules.ts'
 import type { QueueEngine } from '../../queues/queue-engine.ts'
 import type { Crossing } from '../model/crossing.ts'
 import type { SessionLimits } from '../model/limits.ts'
@@ -26,11 +24,6 @@ export const SPACES = {
   retained: '\0retained',
   broadcasts: '\0broadcasts',
 } as const
-
-const SHELF_RULES: QueueRules = { ...PLAIN_RULES, expires: false }
-
-/** For queues from which the engine removes nothing by itself. */
-export const SHELF_OWNER: QueueOwner = { rulesOf: () => SHELF_RULES, deadLetter: () => true }
 
 /** What other layers set. */
 export interface SessionSetup {

@@ -1,9 +1,9 @@
 import type { Timed } from '../../../base/timing-wheel.ts'
 import type { Queue } from '../../queues/model/queue.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
-import type { Definitions } from '../../queues/model/queue-owner.ts'
+import { type Definitions, SHELF_OWNER } from '../../queues/model/queue-owner.ts'
 import { NameTree } from './name-tree.ts'
-import { type BaseParts, KINDS, SHELF_OWNER, SPACES, shapeOf } from './parts.ts'
+import { type BaseParts, KINDS, SPACES, shapeOf } from './parts.ts'
 
 const ENTRY_BYTES = 160
 const SHELF = shapeOf(SPACES.retained, true)
