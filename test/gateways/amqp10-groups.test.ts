@@ -6,6 +6,7 @@ import { HostLogin } from '#ternmq/access/host-login.ts'
 import { HostAccounts } from '#ternmq/auth/host-accounts.ts'
 import { testPem, testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
+import { HostSession } from '#ternmq/gateways/jms/client/host-session.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { addressAt } from './sites.ts'
 
@@ -45,6 +46,8 @@ it('serves AMQP 1.0 with EXTERNAL through a follower at the group of its virtual
     [['shop', true, 'EXTERNAL']],
   )
 
+  // a tick would end the guest's connection while the broker seems to have users
+  t.mock.method(HostSession.prototype, 'tick', () => undefined)
   const withUsers = t.mock.getter(HostAccounts.prototype, 'isOpen', () => false)
   const { mock } = t.mock.method(HostLogin, 'open')
   await once(connect(), 'connection_error')
