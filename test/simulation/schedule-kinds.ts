@@ -1,6 +1,7 @@
 import { catalogueSchedules, scaleSchedules } from './catalogue/catalogue-schedules.ts'
 import { clusterSchedules } from './cluster/cluster-schedules.ts'
 import { grpcSchedules } from './grpc/grpc-schedules.ts'
+import { jmsSchedules } from './jms/jms-schedules.ts'
 import { kafkaSchedules } from './kafka/kafka-schedules.ts'
 import { mqttSchedules } from './mqtt/mqtt-schedules.ts'
 import { queueSchedules } from './queues/queue-schedules.ts'
@@ -25,6 +26,7 @@ export const scheduleKinds: readonly ScheduleKind[] = [
   tieringSchedules,
   queueSchedules,
   mqttSchedules,
+  jmsSchedules,
   catalogueSchedules,
   scaleSchedules,
 ]

@@ -1,7 +1,7 @@
 import { DefinedMap } from '../bridge/model/defined-map.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 
-const DEFINITION_KIND = 40
+export const MARKS_KIND = 40
 
 /** Only producers that were never closed pile up. */
 const PRODUCERS_MAX = 100_000
@@ -16,7 +16,7 @@ export class ProducerMarks {
   readonly #recent = new Set<string>()
 
   constructor(engine: QueueEngine) {
-    this.#stored = new DefinedMap(engine, DEFINITION_KIND)
+    this.#stored = new DefinedMap(engine, MARKS_KIND)
     engine.listen({
       sealing: () => this.#write(),
       reset: () => {

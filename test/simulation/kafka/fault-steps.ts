@@ -34,6 +34,8 @@ interface Parts {
 
 /** Moves the time of a schedule, and makes its brokers and clients fail. */
 export class FaultSteps {
+  /** Whether `run` will still end the faults that begin now. */
+  isStriking = false
   readonly #parts: Parts
   readonly #clock: World['clock']
   readonly #ends: (() => void)[] = []
@@ -46,7 +48,9 @@ export class FaultSteps {
   /** Causes five to ten faults, and ends them all. */
   async run(): Promise<void> {
     const { random, servers, world } = this.#parts
+    this.isStriking = true
     for (let left = 5 + below(random, 6); left > 0; left--) await this.#step()
+    this.isStriking = false
     await this.advance(500)
     this.#endFaults()
     world.network.healAll()

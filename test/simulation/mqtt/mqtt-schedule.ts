@@ -2,9 +2,7 @@ import assert from 'node:assert/strict'
 import { MqError } from '#ternmq/base/errors.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { TestPacket } from '#ternmq/gateways/mqtt/test-kit/test-client.ts'
-import { recordsIn } from '#ternmq/protocol/message/record-scan.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
-import { AwaitsRepair } from '#ternmq/store/commit-log/log-damage.ts'
 import { EngineSite, type Program } from '../queues/engine-site.ts'
 import type { Notes } from '../schedule-kind.ts'
 import {
@@ -122,8 +120,7 @@ export class MqttSchedule {
 
   async #audit(): Promise<void> {
     const [site, { ledger, tally }] = [this.#site, this.#stage]
-    const bodies: string[] = []
-    await site.steps.until(() => this.#readTopic(bodies), 'the topic is readable')
+    const bodies = await site.bodiesOf(TOPIC)
     ledger.checkTopic(bodies)
     // this must take no body from the sleeper or the retained messages
     site.leader.deletions.deleteTopic(TOPIC)
@@ -154,23 +151,6 @@ export class MqttSchedule {
         } else this.#sleeper.answer(link, packet, this.#stage)
       }
     return produced
-  }
-
-  /** Appends the remaining bodies. @returns false if a record waits for its repair */
-  #readTopic(bodies: string[]): boolean {
-    const { store } = this.#site.leader
-    const queue = store.queues.existing(TOPIC, 0) ?? assert.fail('I48: the topic is empty')
-    try {
-      for (let offset = bodies.length; offset < queue.maxOffset; offset++) {
-        const bytes = store.recordOf(queue, offset) ?? assert.fail(`I48: the topic has lost offset ${offset}`)
-        for (const { bodyAt, bodyEnd, buffer } of recordsIn(bytes))
-          bodies.push(buffer.toString('latin1', bodyAt, bodyEnd))
-      }
-      return true
-    } catch (error) {
-      if (error instanceof AwaitsRepair) return false
-      throw error
-    }
   }
 
   async #untilDelivered(subscribers: readonly Subscriber[], end?: number): Promise<void> {

@@ -13,6 +13,7 @@ export interface PlantedBug {
     | 'tiering'
     | 'queues'
     | 'mqtt'
+    | 'jms'
     | 'catalogue'
     | 'matrix'
   /** For `matrix`: the cells that must find it. */
@@ -544,6 +545,14 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'cluster/catalogue/follower.js',
     find: 'if (isAway)',
     replace: 'if (true)',
+  },
+  {
+    name: 'the sequence numbers of OpenWire producers are only in memory',
+    part: 'jms',
+    seed: 0,
+    file: 'broker/jms/producer-marks.js',
+    find: 'stored.set(producer, sequence)',
+    replace: 'stored.all.set(producer, sequence)',
   },
   {
     name: 'a joined group keeps the messages of a deleted topic',

@@ -5,6 +5,8 @@ import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { recordsIn } from '#ternmq/protocol/message/record-scan.ts'
+import { AwaitsRepair } from '#ternmq/store/commit-log/log-damage.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
 import { differenceOf } from '../cluster/replica-state.ts'
 import { flags } from '../cluster/server-flags.ts'
@@ -167,10 +169,34 @@ export class EngineSite {
     return this.#clock.advanceUntilSettled(use(this.#operator.host, address, work), 60_000)
   }
 
+  /** Reads a topic with one queue at the leader. */
+  async bodiesOf(topic: string): Promise<string[]> {
+    const bodies: string[] = []
+    await this.steps.until(() => this.#readTopic(topic, bodies), `${topic} is readable`)
+    return bodies
+  }
+
   async close(): Promise<void> {
     this.#operator.crashAs('kill')
     const stops = [...this.servers.machines, this.#namesrv].map(({ system }) => system?.close())
     await this.#clock.advanceUntilSettled(Promise.all(stops), 60_000)
+  }
+
+  /** Appends the remaining bodies. @returns false if a record waits for its repair */
+  #readTopic(topic: string, bodies: string[]): boolean {
+    const { store } = this.leader
+    const queue = store.queues.existing(topic, 0) ?? assert.fail(`I1: ${topic} is empty`)
+    try {
+      for (let offset = bodies.length; offset < queue.maxOffset; offset++) {
+        const bytes = store.recordOf(queue, offset) ?? assert.fail(`I1: ${topic} has lost offset ${offset}`)
+        for (const { bodyAt, bodyEnd, buffer } of recordsIn(bytes))
+          bodies.push(buffer.toString('latin1', bodyAt, bodyEnd))
+      }
+      return true
+    } catch (error) {
+      if (error instanceof AwaitsRepair) return false
+      throw error
+    }
   }
 
   /** The periodic passes of a broker are too rare for so short a run. */

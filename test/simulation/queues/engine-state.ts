@@ -1,3 +1,4 @@
+import { MARKS_KIND } from '#ternmq/broker/jms/producer-marks.ts'
 import { JOURNAL_QUEUE_ID } from '#ternmq/broker/queues/journal/queue-topic.ts'
 import type { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
 import { KINDS } from '#ternmq/broker/sessions/state/parts.ts'
@@ -30,11 +31,11 @@ export function engineStateOf({ address, system }: ServerMachine): string[] {
     for (const { name, type } of exchanges.all()) items.push([name, type])
     for (const { destination, key, source } of bindings.all()) items.push([source, key, destination])
   }
-  return [...items.map((item) => JSON.stringify(item)), ...sessionStateOf(queues)]
+  return [...items.map((item) => JSON.stringify(item)), ...clientStateOf(queues)]
 }
 
-function* sessionStateOf({ definitions }: QueueEngine): Generator<string> {
-  for (const [name, kind] of Object.entries(KINDS))
+function* clientStateOf({ definitions }: QueueEngine): Generator<string> {
+  for (const [name, kind] of Object.entries({ ...KINDS, producer: MARKS_KIND }))
     for (const text of definitions.get(kind)?.restate() ?? []) if (text) yield `${name} ${text}`
 }
 
