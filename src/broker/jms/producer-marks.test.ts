@@ -17,4 +17,13 @@ describe('ProducerMarks', () => {
     }
     assert.deepEqual([jms.marks.covers('live', 1), jms.marks.covers('0 0', 0)], [true, false])
   })
+
+  it('merges the oldest gaps of a producer, and forgets all with it', (t) => {
+    const { marks } = new TestHosts(t).fixture.broker.jms
+    for (let last = 0; last < 200; last += 2) marks.skip('p:1', last, last + 2)
+    const skipped = (): number[] => [1, 2, 197, 198, 199, 200].filter((each) => marks.hasSkipped('p:1', each))
+    assert.deepEqual(skipped(), [1, 2, 197, 199])
+    marks.delete('p:1')
+    assert.deepEqual(skipped(), [])
+  })
 })

@@ -143,6 +143,24 @@ test('a repeated send is stored once, until its producer is closed', async (t) =
   await site.expect(reader, 'got first', 'got new')
 })
 
+test('the repetition of a refused send is not confirmed because a later send is stored', async (t) => {
+  const site = await TestOpenWire.open(t)
+  const reader = await site.connect('r')
+  const late = { ...SYNC, destinations: [{ kind: 'tempQueue', name: 'late' }] } as const
+  const before = await site.connect('a', FAILOVER)
+  before.send('', 'refused', late)
+  before.send('q', 'stored', SYNC)
+  await site.expect(before, 'refused javax.jms.InvalidDestinationException', 'ok')
+  reader.command(DESTINATION_INFO, late)
+  await site.expect(reader, 'ok')
+  const after = await site.connect('a', FAILOVER)
+  after.send('', 'refused', late)
+  for (const body of ['stored', 'next']) after.send('q', body, SYNC)
+  await site.expect(after, 'refused javax.jms.ResourceAllocationException', 'ok', 'ok')
+  reader.consume('q')
+  await site.expect(reader, 'got stored', 'got next')
+})
+
 test('a stop answers a send after its sync, and closes without an error', async (t) => {
   const site = await TestOpenWire.open(t)
   const client = await site.connect('a', FAILOVER)

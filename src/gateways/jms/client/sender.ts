@@ -39,7 +39,7 @@ export class Sender {
     for (const destination of destinations) this.#destinations.admitSend(destination)
     let outcome = 0
     if (transaction) transaction.add(sending)
-    else outcome = destinations.length === 1 ? this.#store(sending) : this.storeAll([sending])
+    else outcome = this.#storeAlone(sending)
     if (caller.isLimited('send'))
       caller.chargeSend(CLIENT_ONLY[0], destinations.length, destinations.length * message.bodyBytes)
     return outcome
@@ -76,6 +76,19 @@ export class Sender {
       'dropped a message for a temporary destination that does not exist',
     )
     return true
+  }
+
+  /** A client can have several sends under way, and repeats all without an answer. One of them may have been refused. */
+  #storeAlone(sending: Sending): number {
+    const { destinations, producer, sequence } = sending
+    const { marks } = this.#session.parts.broker.jms
+    // sequence numbers begin at 1
+    const last = producer === undefined ? 0 : Math.max(marks.lastOf(producer), 0)
+    if (producer !== undefined && sequence < last && marks.hasSkipped(producer, sequence))
+      throw new Refusal('resource', 'the message was refused before the failover; send it again')
+    const outcome = destinations.length === 1 ? this.#store(sending) : this.storeAll([sending])
+    if (producer !== undefined && sequence > last + 1) marks.skip(producer, last, sequence)
+    return outcome
   }
 
   #store(sending: Sending): number {
