@@ -3,6 +3,9 @@ import type { Destination } from '#ternmq/protocol/jms/destination.ts'
 export const OPENWIRE_PORT = 61_616
 export const DELAY_MS_MAX = 3000
 
+/** The first word of a JMS topic. It also is a RocketMQ topic. */
+export const TOPIC = 'orders'
+
 export type Color = 'red' | 'blue'
 
 /** A queue or a durable subscription. */
@@ -26,7 +29,7 @@ export const SOURCES = {
   red: { destination: topic('events.new'), subscription: 'red', color: 'red' },
 } as const satisfies Record<string, Source>
 
-export type Place = keyof typeof SOURCES
+export type Place = keyof typeof SOURCES | 'topic'
 
 /** The destinations of a send, and the places that must get it. */
 export const ROUTES = {
@@ -38,6 +41,7 @@ export const ROUTES = {
     places: ['kept', 'work', 'all', 'red'],
   },
   moved: { destinations: [queue('moved')], places: ['moved'] },
+  crossing: { destinations: [topic(`${TOPIC}.new`)], places: ['all', 'topic'] },
 } as const satisfies Record<string, { destinations: readonly Destination[]; places: readonly Place[] }>
 
 export type Route = keyof typeof ROUTES

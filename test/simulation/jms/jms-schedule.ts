@@ -1,7 +1,16 @@
 import assert from 'node:assert/strict'
+import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { EngineSite } from '../queues/engine-site.ts'
 import type { Notes } from '../schedule-kind.ts'
-import { DELAY_MS_MAX, OPENWIRE_PORT, type Place, queueNameOf, SOURCES, type Source } from './destinations.ts'
+import {
+  DELAY_MS_MAX,
+  OPENWIRE_PORT,
+  type Place,
+  queueNameOf,
+  SOURCES,
+  type Source,
+  TOPIC,
+} from './destinations.ts'
 import { type JmsStage, PROCESSES } from './jms-clients.ts'
 import { JmsLedger } from './jms-ledger.ts'
 import { OpenWireLink, textOf } from './openwire-link.ts'
@@ -16,7 +25,8 @@ export class JmsSchedule {
   constructor(seed: number, notes: Notes) {
     this.#site = new EngineSite(seed, notes, {
       name: 'jms',
-      settings: { openwireListenPort: String(OPENWIRE_PORT) },
+      // a full disk would delete the topic's messages
+      settings: { openwireListenPort: String(OPENWIRE_PORT), cleanFileForciblyEnable: 'false' },
       programs: PROCESSES.map((start) => (_, machine) => start(machine, this.#stage).run()),
     })
     this.#stage = Object.assign(this.#site.stage, {
@@ -29,6 +39,7 @@ export class JmsSchedule {
   async run(): Promise<void> {
     const site = this.#site
     await site.start()
+    site.leader.topics.put(topicConfig(TOPIC, { readQueueNums: 1, writeQueueNums: 1 }))
     for (const source of Object.values(SOURCES)) await this.#read(source, 0)
     await site.runFaults()
     await this.#runCalmly()
@@ -68,6 +79,10 @@ export class JmsSchedule {
     const backlogs = new Map<Place, string[]>()
     for (const place of ['kept', 'moved', 'all'] as const)
       backlogs.set(place, await this.#read(SOURCES[place], this.#countIn(SOURCES[place])))
+    backlogs.set(
+      'topic',
+      (await this.#site.bodiesOf(TOPIC)).map((body) => body.trimEnd()),
+    )
     this.#stage.ledger.check(backlogs)
   }
 
