@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { QueuesFixture, TestReceiver, textOf } from '../test-kit/test-queues.ts'
+import type { QueueMessage } from './model/queue-message.ts'
 import type { Receiver } from './model/receiver.ts'
 
 async function join(
@@ -48,6 +49,20 @@ describe('selectors', () => {
 })
 
 describe('groups', () => {
+  it('keep their consumer when another group of their bucket is closed', async () => {
+    const f = new QueuesFixture()
+    const groupOf = (message: QueueMessage) => Number(textOf(message))
+    const all = [await join(f, { groupOf }), await join(f, { groupOf })]
+    for (const body of ['1', '1025', '-1025', '1', '-1', '1025']) {
+      f.publish('q', [body])
+      await f.pass(1)
+    }
+    assert.deepEqual(
+      all.map(({ bodies }) => bodies.join(' ')),
+      ['1 1025 -1025 1 -1', '1025'],
+    )
+  })
+
   it('go to the consumer that has waited longest, also to one without groupOf', async () => {
     const f = new QueuesFixture()
     const all = [await join(f, { groupOf: (message) => Number(textOf(message)) }), await join(f, {})]

@@ -12,6 +12,12 @@ const SKIPS_PER_TURN = 256
 /** An id further ahead begins another series of reads. */
 const NEAR_IDS = 64
 
+/** The groups of a bucket share their consumer, which bounds the memory. */
+const BUCKETS = 1024
+
+/** A bucket that has had more open groups keeps its consumer, also if they are closed. */
+const OPEN_MAX = 16
+
 const NO_OWNERS: readonly Receiver[] = []
 
 interface ListState {
@@ -27,6 +33,8 @@ export class Selection {
   readonly #lists = new Map<QueueCursor, ListState>()
   /** By bucket, the oldest first. A consumer joins with a message that none of them accepts. */
   readonly #owners = new Map<number, Receiver[]>()
+  /** By bucket: the groups that are not closed. 0 stands for those beyond the limit. */
+  readonly #open = new Map<number, Set<number>>()
   #skips = 0
   #lastId = 0
   #streak = 0
@@ -41,7 +49,7 @@ export class Selection {
   }
 
   ownerOf(cursor: QueueCursor, group: number, message: QueueMessage): Receiver | undefined {
-    for (const owner of this.#ownersOf(Math.abs(group)))
+    for (const owner of this.#ownersOf(bucketOf(group)))
       if (owner.accepts?.(message, cursor.redeliveriesAt(message.id)) ?? true) return owner
     return undefined
   }
@@ -66,14 +74,14 @@ export class Selection {
     owner: Receiver | undefined,
   ): boolean {
     const { id } = message
-    const bucket = Math.abs(group)
+    const bucket = bucketOf(group)
     const isWanted = owner === consumer || (consumer.accepts?.(message, cursor.redeliveriesAt(id)) ?? true)
     const isAdmitted = isWanted && (owner ?? consumer) === consumer
     if (isWanted && !isAdmitted) this.#park(cursor, bucket, id)
     if (!isAdmitted) this.#skip(cursor, consumer, id)
     else if (group !== 0) {
       this.#lists.get(cursor)?.parked.get(bucket)?.delete(id)
-      if (group < 0) this.#free(bucket, consumer)
+      if (this.#closes(bucket, group)) this.#free(bucket, consumer)
       else if (!owner) this.#owners.set(bucket, [...this.#ownersOf(bucket), consumer])
     }
     this.pass(cursor, consumer, id)
@@ -108,6 +116,15 @@ export class Selection {
         if (owner === consumer || !this.#consumers.grouper) this.#free(bucket, owner)
   }
 
+  /** Notes a delivery. @returns whether the bucket has no open group after it */
+  #closes(bucket: number, group: number): boolean {
+    const open = this.#open.get(bucket) ?? new Set()
+    this.#open.set(bucket, open)
+    if (group < 0) open.delete(-group)
+    else if (!open.has(group)) open.add(open.size < OPEN_MAX ? group : 0)
+    return open.size === 0
+  }
+
   #ownersOf(bucket: number): readonly Receiver[] {
     return this.#owners.get(bucket) ?? NO_OWNERS
   }
@@ -138,8 +155,10 @@ export class Selection {
   #free(bucket: number, owner: Receiver): void {
     const owners = this.#ownersOf(bucket)
     if (!owners.includes(owner)) return
-    if (owners.length === 1) this.#owners.delete(bucket)
-    else this.#owners.set(bucket, owners.toSpliced(owners.indexOf(owner), 1))
+    if (owners.length === 1) {
+      this.#owners.delete(bucket)
+      this.#open.delete(bucket)
+    } else this.#owners.set(bucket, owners.toSpliced(owners.indexOf(owner), 1))
     for (const { parked, scans } of this.#lists.values()) {
       const id = parked.get(bucket)?.nextFrom(0) ?? NO_ID
       if (id === NO_ID) continue
@@ -153,4 +172,9 @@ export class Selection {
     this.#lists.set(cursor, state)
     return state
   }
+}
+
+/** 0 for a message without a group. */
+function bucketOf(group: number): number {
+  return group === 0 ? 0 : 1 + ((Math.abs(group) - 1) % BUCKETS)
 }

@@ -18,9 +18,6 @@ export function redeliveriesOf(returnCount: number, isRedelivered: boolean): num
   return returnCount || Number(isRedelivered)
 }
 
-/** Groups with the same hash share their consumer, which bounds the memory. */
-export const GROUP_BUCKETS = 1024
-
 /** The protocol's side of a consumer. Its methods must not throw, and are never called within `subscribe`. */
 export interface Receiver {
   /** A consumer gets messages only while those with a higher priority have no credit. */
@@ -32,7 +29,7 @@ export interface Receiver {
   /** Other messages stay ready for other consumers. The result depends only on the arguments: see `redeliveriesOf`. */
   readonly accepts?: ((message: QueueMessage, redeliveries: number) => boolean) | undefined
   /**
-   * A group, 1 to `GROUP_BUCKETS`, stays with one consumer. 0: none. Negative: the last message of that group.
+   * The hash of a group, which stays with one consumer. 0: none. Negative: the last message of that group.
    * The result is the same for all consumers.
    */
   groupOf?(message: QueueMessage): number

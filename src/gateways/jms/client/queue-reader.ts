@@ -3,12 +3,7 @@ import { SELECTOR_ARGUMENT } from '../../../broker/exchanges/model/jms-format.ts
 import { NO_FIELDS } from '../../../broker/exchanges/model/table.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import {
-  type Delivery,
-  GROUP_BUCKETS,
-  type Receiver,
-  type Subscription,
-} from '../../../broker/queues/model/receiver.ts'
+import { type Delivery, type Receiver, type Subscription } from '../../../broker/queues/model/receiver.ts'
 import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
 import { type Destination, destinationAt } from '../../../protocol/jms/destination.ts'
 import type { Selector } from '../../../protocol/sql/selector.ts'
@@ -69,8 +64,8 @@ export class QueueReader implements Receiver {
   groupOf(message: QueueMessage): number {
     const group = this.#owner.session.parts.broker.hosts.formats.jms(message.format).groupOf(message)
     if (group?.groupId === undefined) return 0
-    const bucket = 1 + ((javaHashCode(group.groupId) >>> 0) % GROUP_BUCKETS)
-    return (group.groupSequence ?? 0) < 0 ? -bucket : bucket
+    const hash = 1 + (javaHashCode(group.groupId) & 0x1fff_ffff)
+    return (group.groupSequence ?? 0) < 0 ? -hash : hash
   }
 
   deliver(message: QueueMessage, delivery: Delivery): void {
