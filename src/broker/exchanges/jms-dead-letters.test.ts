@@ -58,6 +58,30 @@ describe('a JMS queue', () => {
     assert.deepEqual(origins.sort(), ['a', 'b'])
   })
 
+  it('treats a message as expired if it is rejected after its time to live', async (t) => {
+    const test = new TestHosts(t)
+    const rejections: (() => void)[] = []
+    test.consume(test.queue('q', QUEUE), (_, delivery) => rejections.push(() => delivery.reject()))
+    for (const [ttlMs, deliveryMode] of [
+      [2000, 1],
+      [2000, 2],
+      [9000, 1],
+    ] as const)
+      test.host.publisher.publish(
+        Object.assign(testMessage('', ['q'], { deliveryMode }), { ttlMs }),
+        OPERATOR,
+      )
+    await test.pass(1990)
+    for (const reject of rejections) reject()
+    await test.pass(10)
+    const causes: unknown[] = []
+    test.consume(test.queue(DLQ), (message) =>
+      causes.push(TEST_FORMAT.headersOf(message).dlqDeliveryFailureCause),
+    )
+    await test.pass(1)
+    assert.deepEqual(causes, ['the message has expired', 'a consumer has rejected the message'])
+  })
+
   it('creates its dead-letter queue also at max-queues', async (t) => {
     const test = new TestHosts(t)
     test.consume(test.queue('q', QUEUE), (_, delivery) => delivery.reject())

@@ -15,6 +15,20 @@ const CAUSES: Readonly<Record<DeathReason, string>> = {
   returned: 'the message has reached the delivery limit',
 }
 
+/** By the sender's clock, a message expires earlier than by that of the broker, which begins at its arrival. */
+const EARLY_EXPIRY_MS = 1000
+
+/** Qpid JMS rejects the messages that expire in its prefetch buffer. */
+export function jmsReasonOf(
+  host: VirtualHost,
+  queue: Queue,
+  { storedMs, ttlMs }: QueueMessage,
+  reason: DeathReason,
+): DeathReason {
+  if (reason !== 'rejected' || ttlMs < 0 || !host.queues.rulesOf(queue).jms) return reason
+  return storedMs + ttlMs - EARLY_EXPIRY_MS <= host.state.parts.engine.nowMs ? 'expired' : reason
+}
+
 /** Creates it on first use. @returns undefined if the rules of JMS drop the message */
 export function deadLetterQueueFor(
   host: VirtualHost,
