@@ -38,6 +38,7 @@ export const RELEASE: Release = {
     'segments',
     'separate-retries',
     'share-groups',
+    'temporary-names',
     'tiered',
     'time-type-ranges',
     'whole-batches',

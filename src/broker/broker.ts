@@ -282,7 +282,7 @@ export class Broker extends Lifecycle {
     const { starts } = retained
     this.sessions = new Sessions({ ...requests, engine })
     const bridged = { ...requests, engine, hosts, sessions: this.sessions }
-    this.jms = new JmsState(engine)
+    this.jms = new JmsState(engine, store.features)
     this.bridge = new TopicBridge({ ...bridged, confirmations, deletions, quotas, starts })
     this.hostDirectory = new HostDirectory({
       ...bridged,

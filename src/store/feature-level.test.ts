@@ -137,7 +137,7 @@ describe('FeatureLevel', () => {
       8: ['consumer-protocol', 'kafka-cluster', 'share-groups'],
       9: ['tiered'],
       10: ['jms'],
-      11: ['held-records'],
+      11: ['held-records', 'temporary-names'],
     }
     assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
     assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())

@@ -1,4 +1,5 @@
 import type { Feature } from '../../base/release.ts'
+import type { FeatureLevel } from '../../store/feature-level.ts'
 import type { HostConnection } from '../exchanges/model/clients.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { ProducerMarks } from './producer-marks.ts'
@@ -13,8 +14,8 @@ export class JmsState {
   /** By virtual host and client id, and by virtual host, user and connection id. */
   readonly holders = new Map<string, HostConnection>()
 
-  constructor(engine: QueueEngine) {
+  constructor(engine: QueueEngine, features: FeatureLevel) {
     this.marks = new ProducerMarks(engine)
-    this.temporaryNames = new TemporaryNames(engine)
+    this.temporaryNames = new TemporaryNames(engine, features)
   }
 }

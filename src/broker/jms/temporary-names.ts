@@ -1,5 +1,9 @@
+import type { Feature } from '../../base/release.ts'
+import type { FeatureLevel } from '../../store/feature-level.ts'
 import { DefinedMap } from '../bridge/model/defined-map.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
+
+const TEMPORARY_NAMES: Feature = { name: 'temporary-names', level: 11 }
 
 const DEFINITION_KIND = 41
 
@@ -11,8 +15,10 @@ const STEMS_MAX = 20_000
  */
 export class TemporaryNames {
   readonly #stored: DefinedMap<{ readonly user: string }>
+  readonly #features: FeatureLevel
 
-  constructor(engine: QueueEngine) {
+  constructor(engine: QueueEngine, features: FeatureLevel) {
+    this.#features = features
     this.#stored = new DefinedMap(engine, DEFINITION_KIND)
   }
 
@@ -22,7 +28,8 @@ export class TemporaryNames {
 
   /** Makes it the user's newest reservation, unless another user has it. */
   reserve(user: string, host: string, name: string): void {
-    if (!this.isFreeFor(user, host, name)) return
+    if (!this.#features.allows(TEMPORARY_NAMES) || !this.isFreeFor(user, host, name)) return
+    this.#features.use(TEMPORARY_NAMES)
     const stem = stemOf(host, name)
     this.#stored.delete(stem)
     this.#stored.set(stem, { user })
