@@ -84,6 +84,24 @@ test('acks free the prefetch window, and a close counts only seen messages as de
   )
 })
 
+test('closing a session fails no message that another of its consumers has only prefetched', async (t) => {
+  const site = await TestOpenWire.open(t)
+  const client = await site.connect('a')
+  const { id, messages } = client
+  client.send('work', 'w')
+  for (let round = 0; round < 12; round++) {
+    client.consume('work')
+    await site.expect(client, 'got w')
+    client.send('stop', 's')
+    client.consume('stop', { consumerId: { ...id, value: 99 } })
+    await site.expect(client, 'got s')
+    client.ack(messages.slice(-1), { consumerId: { ...id, value: 99 } })
+    const lastDelivered = messages.at(-1)?.messageId?.brokerSequence
+    client.command(REMOVE_INFO, { id: { session: id }, lastDelivered })
+  }
+  assert.equal(messages.at(-2)?.redeliveries, 1)
+})
+
 test('a pull has exactly one result', async (t) => {
   const site = await TestOpenWire.open(t)
   const client = await site.connect('a')

@@ -34,6 +34,48 @@ describe('the rules of JMS, through STOMP', () => {
     await stomp.expect(await stomp.subscriber(T, DURABLE, CLIENT), 'a')
   })
 
+  it('know a durable subscription by what its client has asked for, also without its bindings', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const { bindings } = stomp.test.broker.hosts.get('/')
+    const both = `${T},${T}2`
+    await stomp.leave(await stomp.subscriber(both, DURABLE, CLIENT))
+    const sender = await stomp.connect()
+    const unbind = async (body: string, count: number): Promise<void> => {
+      sender.publish(T, body)
+      await stomp.expect(sender)
+      for (const each of [...bindings.from('amq.topic')].slice(0, count)) bindings.remove(each, OPERATOR)
+    }
+    await unbind('a', 1)
+    const again = await stomp.subscriber(both, DURABLE, CLIENT)
+    await stomp.expect(again, 'a')
+    await stomp.leave(again)
+    assert.equal(bindings.count, 2)
+    await unbind('b', 2)
+    await stomp.expect(await stomp.subscriber(`${T}3`, DURABLE, CLIENT))
+  })
+
+  it('refuse a send whose copies are larger than a transaction', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const sender = await stomp.connect()
+    const names = Array.from({ length: 64 }, (_, index) => `q${index}`)
+    sender.send('SEND', { destination: `/queue/${names.join()}` }, 'x'.repeat(300_000))
+    await stomp.expect(sender, 'ERROR resource', 'closed')
+    assert.equal(stomp.test.broker.queues.totals.published, 0)
+  })
+
+  it('count the time to live from the send, also in a transaction', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const sender = await stomp.connect()
+    sender.send('BEGIN', { transaction: 't' })
+    sender.publish('q', 'a', { transaction: 't', expiration: '5000' })
+    sender.publish('q', 'b', { transaction: 't', expiration: '50000' })
+    await stomp.expect(sender)
+    await stomp.clock.advance(10_000)
+    sender.send('COMMIT', { transaction: 't' })
+    await stomp.expect(sender)
+    await stomp.expect(await stomp.subscriber('q'), 'b')
+  })
+
   it('let no other connection bind the key of a temporary topic', async (t) => {
     const stomp = await TestStomp.open(t)
     await stomp.subscriber('/temp-topic/t')

@@ -76,7 +76,7 @@ export class ConsumerLink extends Link implements Sink {
     const subscription = this.#order?.subscription
     // Qpid JMS settles what its application has seen. Its default outcome would count prefetched messages as failed
     const isFailed = this.terminus?.defaultVerdict === 'returned' && client.greeting.product !== 'QpidJMS'
-    this.#consumer?.close(isFailed ? Number.POSITIVE_INFINITY : 0)
+    this.#consumer?.close({ last: isFailed ? Number.POSITIVE_INFINITY : 0, isOfConsumer: true })
     this.channel.forget(this)
     if (!isClosed || !subscription?.isDurable) return
     client.subscriptions.delete(subscription)

@@ -139,12 +139,13 @@ export class Destinations {
     return parts.broker.queues.listen({ created: report, deleted: report })
   }
 
-  /** Checks no permission of the virtual host. @param kind see `JMS_ARGUMENT` */
+  /** Checks no permission of the virtual host. @param kind see `JMS_ARGUMENT` @param more further arguments */
   declare(
     name: string,
     lifetime: QueueShape['lifetime'],
     kind: string,
     bindings: readonly Binding[] = [],
+    more: Table = NO_FIELDS,
   ): Queue {
     const session = this.#session
     const { host, permit } = session
@@ -157,6 +158,7 @@ export class Destinations {
     const table = {
       [JMS_ARGUMENT]: kind,
       'x-queue-type': 'classic',
+      ...more,
       ...(flags.isAutoDelete && { 'x-expires': ORPHAN_MS_MAX }),
     }
     const queue = host.queues.declare({ name, ...flags, arguments: table }, session)

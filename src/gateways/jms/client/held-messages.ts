@@ -1,12 +1,38 @@
 import type { Delivery } from '../../../broker/queues/model/receiver.ts'
-import type { Verdict } from '../model/requests.ts'
+import type { Seen, Verdict } from '../model/requests.ts'
 import { settle, type Transaction } from './transaction.ts'
+
+/** Each unacknowledged message takes memory. */
+const HELD_MAX = 1_000_000
+
+/** Limits the held messages of all consumers of a connection. */
+export class HeldLimit {
+  room: number
+  readonly #onRoom: () => void
+
+  /** @param onRoom called when `room` rises from 0 */
+  constructor(onRoom: () => void, countMax = HELD_MAX) {
+    this.room = countMax
+    this.#onRoom = onRoom
+  }
+
+  free(count: number): void {
+    const wasFull = this.room <= 0
+    this.room += count
+    if (wasFull && this.room > 0) this.#onRoom()
+  }
+}
 
 /** The messages that a consumer has got, by their tags. Those in a transaction do not count. */
 export class HeldMessages {
+  readonly #limit: HeldLimit
   #all = new Map<number, Delivery>()
   #isSorted = true
   #isClosed = false
+
+  constructor(limit: HeldLimit) {
+    this.#limit = limit
+  }
 
   get count(): number {
     return this.#all.size
@@ -14,6 +40,7 @@ export class HeldMessages {
 
   add(tag: number, delivery: Delivery): void {
     this.#all.set(tag, delivery)
+    this.#limit.room--
   }
 
   /** @returns whether it was held */
@@ -21,6 +48,7 @@ export class HeldMessages {
     const delivery = this.#all.get(tag)
     if (!delivery) return false
     this.#all.delete(tag)
+    this.#limit.free(1)
     if (transaction) transaction.addSettlement({ holder: this, tag, delivery, verdict })
     else settle(delivery, verdict)
     return true
@@ -51,14 +79,18 @@ export class HeldMessages {
   }
 
   /**
-   * @param lastSeen later messages were only prefetched. If that is not known, all are flagged as redelivered, but only
-   *   the oldest counts as failed. Otherwise a whole prefetch would reach the delivery limit together
+   * Returns all messages. Those that an application has seen count as failed. Those that it may have seen are only flagged as
+   * redelivered, because otherwise a whole prefetch would reach the delivery limit together.
+   * @param seen if nothing is known, the oldest message counts as failed
    */
-  close(lastSeen: number | undefined): void {
+  close(seen: Seen | undefined): void {
     const [oldest = 0] = this.tags()
+    const { count } = this
+    const flaggedMax = seen?.last ?? Number.POSITIVE_INFINITY
+    const failedMax = seen ? (seen.isOfConsumer || this.#all.has(seen.last) ? seen.last : 0) : oldest
     this.#isClosed = true
-    for (const [tag, delivery] of this.#all)
-      delivery.release(tag <= (lastSeen ?? oldest), lastSeen === undefined)
+    for (const [tag, delivery] of this.#all) delivery.release(tag <= failedMax, tag <= flaggedMax)
     this.#all.clear()
+    this.#limit.free(count)
   }
 }

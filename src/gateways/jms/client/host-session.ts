@@ -16,6 +16,7 @@ import type { ClientPeer, JmsParts } from '../model/parts.ts'
 import { Refusal, refusalOf } from '../model/refusal.ts'
 import type { Dispatch, Greeting } from '../model/requests.ts'
 import { Destinations } from './destinations.ts'
+import { HeldLimit } from './held-messages.ts'
 import type { ConsumerOwner, JmsConsumer } from './jms-consumer.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { Transaction } from './transaction.ts'
@@ -38,6 +39,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
   readonly destinations: Destinations = new Destinations(this)
   readonly subscriptions: Subscriptions = new Subscriptions(this, this.destinations)
   readonly consumers = new Set<JmsConsumer>()
+  readonly heldLimit: HeldLimit = new HeldLimit(() => this.parts.turn.addWork(() => this.resumeConsumers()))
   readonly transactions = new Set<Transaction>()
   readonly dispatch: Dispatch = {
     tag: 0,

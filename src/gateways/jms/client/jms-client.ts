@@ -114,6 +114,7 @@ export class JmsClient<Token> extends HostSession<Token> {
   #commit(transaction: Transaction, token: Token | undefined): void {
     if (transaction.failure) throw transaction.failure
     if (!this.transactions.has(transaction)) throw new Refusal('invalid', 'it has ended')
+    for (const { message } of transaction.sendings) message.age(this.parts.broker.queues.nowMs)
     this.#answers.accept(undefined, this.#sender.storeAll(transaction.sendings))
     const hasSettled = transaction.settlements.length > 0
     this.transactions.delete(transaction)

@@ -13,14 +13,12 @@ import {
 import { compileSelector, type Selector } from '../../../protocol/sql/selector.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { ConsumerOrder, Dispatch, Sink } from '../model/requests.ts'
+import type { ConsumerOrder, Dispatch, Seen, Sink } from '../model/requests.ts'
 import { bindingOf, type Destinations } from './destinations.ts'
-import { HeldMessages } from './held-messages.ts'
+import { type HeldLimit, HeldMessages } from './held-messages.ts'
 import { QueueReader, type ReaderOwner } from './queue-reader.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
-/** Each unacknowledged message takes memory. */
-const HELD_MAX = 1_000_000
 /** An estimate for the memory budget. */
 const READER_BYTES = 512
 
@@ -29,6 +27,7 @@ export interface ConsumerOwner extends Session {
   readonly subscriptions: Subscriptions
   readonly consumers: Set<JmsConsumer>
   readonly dispatch: Dispatch
+  readonly heldLimit: HeldLimit
 }
 
 /** A consumer or browser of any destinations. */
@@ -36,7 +35,7 @@ export class JmsConsumer implements ReaderOwner {
   readonly session: ConsumerOwner
   readonly order: ConsumerOrder
   readonly selector: Selector | undefined
-  readonly held = new HeldMessages()
+  readonly held: HeldMessages
   readonly readers = new Map<Queue, QueueReader>()
   readonly #sink: Sink
   readonly #topics: readonly Destination[]
@@ -48,6 +47,7 @@ export class JmsConsumer implements ReaderOwner {
     this.session = session
     this.order = order
     this.selector = order.selector?.trim() ? compileSelector(order.selector) : undefined
+    this.held = new HeldMessages(session.heldLimit)
     this.#sink = sink
     this.#topics = order.destinations.filter((each) => exchangeOf(each) !== '')
     session.consumers.add(this)
@@ -61,7 +61,7 @@ export class JmsConsumer implements ReaderOwner {
   }
 
   get credit(): number {
-    const credit = Math.min(this.#sink.credit, HELD_MAX - this.held.count)
+    const credit = Math.min(this.#sink.credit, this.session.heldLimit.room)
     return credit > 0 && this.session.window.isOpen ? credit : 0
   }
 
@@ -88,12 +88,12 @@ export class JmsConsumer implements ReaderOwner {
     this.session.parts.turn.addWork(() => dried('turn'))
   }
 
-  /** @param lastSeen see `HeldMessages.close` */
-  close(lastSeen?: number): void {
+  /** @param seen see `HeldMessages.close` */
+  close(seen?: Seen): void {
     if (!this.session.consumers.delete(this)) return
     this.session.peer.countMemory(-this.#ownBytes)
     this.#stopWatching?.()
-    this.held.close(lastSeen)
+    this.held.close(seen)
     for (const reader of this.readers.values()) this.#remove(reader)
   }
 

@@ -9,9 +9,9 @@ import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { Sending } from '../model/requests.ts'
 import type { Destinations } from './destinations.ts'
-import type { Transaction } from './transaction.ts'
+import { checkRoom, type Transaction } from './transaction.ts'
 
-const DESTINATIONS_MAX = 64
+export const DESTINATIONS_MAX = 64
 
 /** Stores the messages of a client. Results have the bits of an outcome. After `busy`, a call can be repeated. */
 export class Sender {
@@ -35,10 +35,11 @@ export class Sender {
     if (destinations.length === 0 || destinations.length > DESTINATIONS_MAX)
       throw new Refusal('destination', `a message needs 1 to ${DESTINATIONS_MAX} destinations`)
     checkBodySize(parts.broker, message)
+    checkRoom(sending)
     if (!isAwaited && !transaction && this.#dropsLateReply(destinations)) return 0
     for (const destination of destinations) this.#destinations.admitSend(destination)
     let outcome = 0
-    if (transaction) transaction.add(sending)
+    if (transaction) transaction.add(sending, parts.broker.queues.nowMs)
     else outcome = this.#storeAlone(sending)
     if (caller.isLimited('send'))
       caller.chargeSend(CLIENT_ONLY[0], destinations.length, destinations.length * message.bodyBytes)

@@ -5,7 +5,7 @@ import {
   NO_LOCAL_ARGUMENT,
   SELECTOR_ARGUMENT,
 } from '../../../broker/exchanges/model/jms-format.ts'
-import { textOf } from '../../../broker/exchanges/model/table.ts'
+import { isList, isTable, textOf } from '../../../broker/exchanges/model/table.ts'
 import { idFrom } from '../../../broker/metadata/topic-ids.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { destinationAt, isTemporary } from '../../../protocol/jms/destination.ts'
@@ -15,6 +15,9 @@ import type { Interest, SubscriptionName } from '../model/requests.ts'
 import { bindingOf, type Destinations } from './destinations.ts'
 
 const NAME_BYTES_MAX = 240
+
+/** The queue argument with `[[[exchange, key], ...], arguments of the bindings]`. Operators can remove the bindings themselves. */
+const INTEREST_ARGUMENT = 'x-jms-interest'
 
 /** A subscription is a queue whose bindings have its topics and its selector. */
 export class Subscriptions {
@@ -45,9 +48,7 @@ export class Subscriptions {
   delete(named: Omit<SubscriptionName, 'isShared'>): void {
     const queue = this.#find(named)
     if (!queue) throw new Refusal('destination', `the subscription ${named.name} does not exist`)
-    this.#refuseActive(queue, named.name)
-    this.#session.host.queues.delete(queue.name, this.#session)
-    this.#session.permit.audit('queue.delete', subjectOf('queue', queue.name))
+    this.#delete(queue, named.name)
   }
 
   /** Another interest replaces a subscription, with its messages. */
@@ -71,8 +72,20 @@ export class Subscriptions {
         named.isDurable ? 'durable' : 'transient',
         named.isShared ? 'shared' : 'subscription',
         bindings,
+        {
+          [INTEREST_ARGUMENT]: [
+            bindings.map(({ key, source }) => [source, key]),
+            bindings[0]?.arguments ?? {},
+          ],
+        },
       )
     )
+  }
+
+  #delete(queue: Queue, name: string): void {
+    this.#refuseActive(queue, name)
+    this.#session.host.queues.delete(queue.name, this.#session)
+    this.#session.permit.audit('queue.delete', subjectOf('queue', queue.name))
   }
 
   #resume(named: SubscriptionName, bindings: readonly Binding[]): Queue | undefined {
@@ -84,13 +97,15 @@ export class Subscriptions {
         `the subscription ${named.name} exists, and is ${named.isShared ? 'not ' : ''}shared`,
       )
     if (!named.isShared) this.#refuseActive(queue, named.name)
-    // the deletion of an exchange removes its bindings
-    if (this.#bindingsTo(queue).length === 0)
+    const known = this.#bindingsTo(queue)
+    if (known.length === 0 || summaryOf(known) === summaryOf(bindings)) {
+      // the deletion of an exchange removes its bindings
       for (const binding of bindings) this.#session.host.bindings.add(binding, this.#session)
-    if (summaryOf(this.#bindingsTo(queue)) === summaryOf(bindings)) return queue
+      return queue
+    }
     for (const binding of bindings) this.#session.host.bindings.check(binding, this.#session)
     this.#destinations.checkRoom(queue.name, 1)
-    this.delete(named)
+    this.#delete(queue, named.name)
     return undefined
   }
 
@@ -99,8 +114,9 @@ export class Subscriptions {
     const { host, permit } = this.#session
     const queue = host.queues.find(this.#nameOf(named))
     if (!queue) return undefined
-    if (this.#bindingsTo(queue).length === 0) permit.require('read', 'queue', queue.name)
-    for (const { key, source } of host.bindings.to('queue', queue.name)) {
+    const own = this.#bindingsTo(queue)
+    if (own.length === 0) permit.require('read', 'queue', queue.name)
+    for (const { key, source } of [...own, ...host.bindings.to('queue', queue.name)]) {
       const [topic = ''] = key.split('.')
       permit.toSubscribe({ exchange: source, key })
       if (
@@ -130,9 +146,22 @@ export class Subscriptions {
     return destinations.map((topic) => bindingOf(topic, queue, table))
   }
 
-  /** Without those that an operator has added. */
-  #bindingsTo({ name }: Queue): Binding[] {
-    return [...this.#session.host.bindings.to('queue', name)].filter((each) => each.arguments[JMS_ARGUMENT])
+  /** Those that its client has asked for. A subscription of 0.11.0 has only the bindings themselves. */
+  #bindingsTo(queue: Queue): Binding[] {
+    const { bindings, queues } = this.#session.host
+    const interest = queues.definitionOf(queue).arguments[INTEREST_ARGUMENT]
+    const [places, table] = isList(interest) ? interest : []
+    if (!isList(places) || !isTable(table))
+      return [...bindings.to('queue', queue.name)].filter((each) => each.arguments[JMS_ARGUMENT])
+    return places
+      .filter(isList)
+      .map(([source, key]) => ({
+        source: String(source),
+        key: String(key),
+        arguments: table,
+        kind: 'queue',
+        destination: queue.name,
+      }))
   }
 
   #isShared(queue: Queue): boolean {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { HeldMessages } from './held-messages.ts'
+import { HeldLimit, HeldMessages } from './held-messages.ts'
 import { Transaction } from './transaction.ts'
 
 describe('Transaction', () => {
@@ -14,7 +14,7 @@ describe('Transaction', () => {
       },
       false,
     )
-    const held = new HeldMessages()
+    const held = new HeldMessages(new HeldLimit(() => undefined))
     const ignore = () => undefined
     const delivery = { isRedelivered: false, returnCount: 0, ack: ignore, reject: ignore, release: ignore }
     assert.throws(() => {

@@ -35,13 +35,12 @@ export class Transaction {
     this.#count(ITEM_BYTES)
   }
 
-  add(sending: Sending): void {
-    if (this.#bytes - this.settlements.length * SETTLEMENT_BYTES > TRANSACTION_BYTES_MAX)
-      throw new Refusal(
-        'resource',
-        `the transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`,
-      )
-    this.sendings.push(copyOf(sending))
+  /** @param nowMs the engine's time, from which the message lives */
+  add(sending: Sending, nowMs: number): void {
+    checkRoom(sending, this.#bytes - this.settlements.length * SETTLEMENT_BYTES)
+    const copy = copyOf(sending)
+    copy.message.storedMs = nowMs
+    this.sendings.push(copy)
     this.#count((ITEM_BYTES + sending.message.wholeBytes) * sending.destinations.length)
   }
 
@@ -72,6 +71,15 @@ export class Transaction {
     this.#bytes += bytes
     this.#peer.countMemory(bytes)
   }
+}
+
+/** A send to several destinations is stored like a transaction, with one copy for each. */
+export function checkRoom({ destinations, message }: Sending, usedBytes = 0): void {
+  if (usedBytes + (destinations.length - 1) * message.wholeBytes > TRANSACTION_BYTES_MAX)
+    throw new Refusal(
+      'resource',
+      `the transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often, or send to fewer destinations`,
+    )
 }
 
 export function copyOf({ destinations, isPersistent, message, producer, sequence }: Sending): Sending {

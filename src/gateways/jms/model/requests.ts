@@ -83,5 +83,12 @@ export interface Sink {
   ended(refusal: Refusal): void
 }
 
+/** What a client reports when it closes consumers. Messages after the tag `last` were only prefetched. */
+export interface Seen {
+  readonly last: number
+  /** False if it is the highest tag of several consumers. */
+  readonly isOfConsumer: boolean
+}
+
 /** `released`: no application has seen it. `returned`: one may have. `rejected`: it becomes a dead letter. */
 export type Verdict = 'consumed' | 'released' | 'returned' | 'rejected'

@@ -1,4 +1,5 @@
 import type { JmsClient } from '../../jms/client/jms-client.ts'
+import type { Seen } from '../../jms/model/requests.ts'
 import type { Consumer } from './consumer.ts'
 import { DeliveryIds } from './delivery-ids.ts'
 import { Dispatcher } from './dispatcher.ts'
@@ -30,10 +31,9 @@ export class ClientState {
     this.advisories = new SessionTable(client.peer)
   }
 
-  /** @param lastSeen see `JmsConsumer.close` */
-  closeConsumers(scope: Scope, lastSeen?: number): void {
+  closeConsumers(scope: Scope, seen?: Seen): void {
     for (const stop of this.advisories.remove(scope)) stop()
-    for (const consumer of this.consumers.remove(scope)) consumer.close(lastSeen)
+    for (const consumer of this.consumers.remove(scope)) consumer.close(seen)
   }
 
   end(): void {

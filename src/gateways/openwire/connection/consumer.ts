@@ -4,7 +4,7 @@ import type { Destination } from '../../../protocol/jms/destination.ts'
 import type { JmsClient } from '../../jms/client/jms-client.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import type { Refusal } from '../../jms/model/refusal.ts'
-import type { ConsumerOrder, Dispatch, Sink } from '../../jms/model/requests.ts'
+import type { ConsumerOrder, Dispatch, Seen, Sink } from '../../jms/model/requests.ts'
 import { CONSUMER_CONTROL, CONSUMER_ID, MESSAGE_DISPATCH } from '../codec/commands.ts'
 import { writeDestinations } from '../codec/destinations.ts'
 import { NO_BYTES } from '../codec/reader.ts'
@@ -114,9 +114,9 @@ export class Consumer implements Sink {
       pull.timer = this.#owner.client.parts.broker.host.clock.after(Math.min(timeoutMs, PULL_MS_MAX), expire)
   }
 
-  close(lastSeen?: number): void {
+  close(seen?: Seen): void {
     this.#endPull()
-    this.source.close(lastSeen)
+    this.source.close(seen)
   }
 
   #endPull(): void {

@@ -1,11 +1,11 @@
 import { type Destination, isTemporary } from '../../../protocol/jms/destination.ts'
+import { DESTINATIONS_MAX } from '../../jms/client/sender.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import { addressOf, destinationOf } from '../codec/addresses.ts'
 import { lineOf } from '../codec/headers.ts'
 import { type Client, entryBytes } from './parts.ts'
 
 const TEMPORARY = /^\/temp-(queue|topic)\//
-const LIST_MAX = 64
 
 /** Translates the addresses of one connection, which has its own names for its temporary destinations. */
 export class AddressBook {
@@ -27,8 +27,8 @@ export class AddressBook {
     const prefix = list.includes(',') && /^\/(queue|topic)\//.exec(list)?.[0]
     if (!prefix) return [this.#resolveOne(list)]
     const addresses = list.split(',').map((each) => each.trim())
-    if (addresses.length > LIST_MAX)
-      throw new Refusal('destination', `a list has at most ${LIST_MAX} destinations`)
+    if (addresses.length > DESTINATIONS_MAX)
+      throw new Refusal('destination', `a list has at most ${DESTINATIONS_MAX} destinations`)
     return addresses.map((each) =>
       this.#resolveOne(/^(\/|(queue|topic):\/\/)/.test(each) ? each : prefix + each),
     )

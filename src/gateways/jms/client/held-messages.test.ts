@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { HeldLimit, HeldMessages } from './held-messages.ts'
+
+describe('HeldLimit', () => {
+  it('is shared by consumers, and reports when it has room again', () => {
+    const ignore = () => undefined
+    const delivery = { isRedelivered: false, returnCount: 0, ack: ignore, reject: ignore, release: ignore }
+    let calls = 0
+    const limit = new HeldLimit(() => calls++, 3)
+    const [one, other] = [new HeldMessages(limit), new HeldMessages(limit)]
+    for (const tag of [1, 2]) one.add(tag, delivery)
+    other.add(3, delivery)
+    assert.deepEqual([limit.room, calls], [0, 0])
+    one.settleRange(1, 2, 'consumed')
+    other.close(undefined)
+    assert.deepEqual([limit.room, calls], [3, 1])
+  })
+})
