@@ -11,7 +11,8 @@ const help = `npm run test:interop -- [options]
   --target KIND    ${targetKinds.join(' or ')} (default: ternmq)
   --only a,b       run only these suites
   --check a,b      run only these checks
-  --short          leave out the variants of other suites, and stores that were stopped cleanly; CI does
+  --short          leave out the variants of other suites, stores that were stopped cleanly,
+                   cli with RocketMQ, and plain gRPC in suites that also have TLS; CI does
   --jobs N         number of suites that run at the same time (default: 2)
   --lie NAME       put a proxy with this error in front of the target, to see which checks detect it
   --record         write the output of mqadmin to the transcripts instead of comparing it;

@@ -36,7 +36,7 @@ const proxyCertificate = {
  * @param topics message types by the names of checks. Each gets a topic with 2 queues, and a group
  *   that allows one retry after a second. The group of a FIFO topic is orderly
  * @param prepare gets `ternmq(...words)`, which runs the command line, for users and the like
- * @param transports `plain`, `tls` or both
+ * @param transports `plain`, `tls` or both. Default: both, or `tls` with `--short`
  * @param createsCertificate whether the server has to create its certificate
  * @param settings of the broker, in addition to `featureSettings`
  * @param gatewaySettings settings that TernMQ and the proxy both have
@@ -45,14 +45,15 @@ const proxyCertificate = {
  * @param isBehindProxy whether TernMQ also gets the proxy in front of it
  */
 export function grpcSuite({ name, names, isOptional, mostlyWaits, ternmqOnly = [], ...suite }) {
-  const run = async ({ dir, kind, checks, report, record }) => {
+  const run = async ({ dir, kind, checks, isShort, report, record }) => {
     const hasProxy = kind === 'rocketmq' || suite.isBehindProxy === true
     const chosen = names()
       .filter((each) => checks.length === 0 || checks.includes(each))
       .filter((each) => !(hasProxy && ternmqOnly.includes(each)))
     if (chosen.length === 0) return
     const isRecorded = record && kind === 'rocketmq'
-    const transports = isRecorded ? ['plain'] : (suite.transports ?? ['plain', 'tls'])
+    const usual = isShort ? ['tls'] : ['plain', 'tls']
+    const transports = isRecorded ? ['plain'] : (suite.transports ?? usual)
     await suite.install?.(dir)
     await withServer({ ...suite, dir, kind, hasProxy }, async (target, port) => {
       await prepare({ ...suite, dir, target, transports })

@@ -27,6 +27,8 @@ const ENDLESS_MS = 3000
 const COUNTED_MS = 45_000
 /** How long a step that may fail at first is repeated on a slow machine. */
 const TRIED_MS_MAX = 120_000
+/** Pause between these tries. Each one starts and stops a client. */
+const TRY_PAUSE_MS = 500
 
 /**
  * A suite that runs the transcripts of one folder.
@@ -109,6 +111,7 @@ async function checkStep({ step, tools, suite, kind, report }) {
   let differing
   let tries = 0
   do {
+    if (tries > 0) await sleep(TRY_PAUSE_MS)
     differing = transcript.differences(step, kind, await tools.run(step, tries++))
   } while (differing.length > 0 && Date.now() < deadline)
   const check = step.words.join(' ')

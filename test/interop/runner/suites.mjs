@@ -200,12 +200,15 @@ export const suites = [
   { name: 'cpp', names: pythonNames, run: pythonSuite({ settings: featureSettings }), isOptional: true },
 ]
 
-/** Suites that `--short` leaves out. Each repeats another one with a different header, client or login. */
+/** Suites that `--short` leaves out. Each repeats another one with a different header, client, transport or login. */
 export const variants = [
   'java4-rocketmq',
   'java5-json',
   'features4',
+  'acl4',
   'tls4',
+  'sdk-tls',
+  'examples',
   'proxy',
   'grpc-go-acl',
   'grpc-python-acl',
@@ -356,14 +359,15 @@ function nodeSuite({ program, settings, signer, args = [], env = () => ({}), cho
   }
 }
 
-/** Runs the command line against both servers, because it supports RocketMQ too. */
-async function cliSuite({ name, dir, kind, ...rest }) {
+/** Runs the command line against both servers, because it supports RocketMQ too. With `--short`: only the target. */
+async function cliSuite({ name, dir, kind, isShort, ...rest }) {
   const settings = { ...featureSettings, ...aclSettings, amqpListenPort: 0, mqttListenPort: 0 }
   const java = { module: 'client5', serialization: 'JSON', properties: signedBy(credentials) }
   const env = ({ dir, target }) => ({ INTEROP_JAVA: JSON.stringify(javaProgram({ ...java, dir, target })) })
   const run = nodeSuite({ program: 'node/cli.mjs', settings, signer: credentials, args: signerWords, env })
   const needsRocketmq = rest.checks.length > 0 && rest.checks.every((check) => check === 'dashboard')
-  for (const each of new Set(needsRocketmq ? ['rocketmq'] : [kind, 'rocketmq'])) {
+  const kinds = isShort ? [kind] : [kind, 'rocketmq']
+  for (const each of new Set(needsRocketmq ? ['rocketmq'] : kinds)) {
     await mkdir(join(dir, each))
     await run({ ...rest, name: `${name}-${each}`, dir: join(dir, each), kind: each })
   }
