@@ -19,9 +19,14 @@ const onNode24 = (name, words) => ({
   command: `PATH="$CI_TOOLS/node24/bin:$PATH" "$CI_TOOLS/node24/bin/node" ${words}`,
 })
 
-/** Node.js 24 with these flags needs a third less CPU time than 20. A seed gives the same schedule on both. */
-const SIMULATION =
-  '--no-turbofan --no-flush-bytecode --initial-old-space-size=512 --single-threaded-gc dist/test/simulation/run.js'
+/**
+ * Node.js 24 with these flags needs a third less CPU time than 20. A seed gives the same schedule on both.
+ * With more threads, each part would load and compile the program again in each of them.
+ */
+const SIMULATION = [
+  '--no-turbofan --no-flush-bytecode --initial-old-space-size=512 --max-semi-space-size=32 --single-threaded-gc',
+  'dist/test/simulation/run.js --threads 1',
+].join(' ')
 
 export const stages = [
   [
@@ -53,6 +58,8 @@ export const stages = [
         'scripts/test.mjs e2e/send-and-consume e2e/grpc-port e2e/grpc-cluster e2e/kafka-records',
       ),
       slow(npm('sweeps', 'test:sweeps -- --short')),
+      npm('amqp', 'test:amqp -- --short'),
+      npm('mqtt', 'test:mqtt'),
     ],
     [
       npm('replication', 'test:crash -- replication --cycles 1'),
@@ -64,14 +71,12 @@ export const stages = [
       npm('cluster', 'test:faults -- cluster --short'),
       npm('kafka', 'test:kafka -- --short'),
       npm('kafka-shards', 'test:kafka -- --short --shards 2 --only java4,librdkafka,streams'),
-      npm('amqp', 'test:amqp -- --short'),
-      npm('mqtt', 'test:mqtt'),
       npm('jms', 'test:jms'),
       npm('tiering', 'test:tiering'),
     ],
   ],
   [
-    [slow(npm('packed', 'test:packed')), npm('soak', 'bench -- soak --short')],
+    [slow(npm('packed', 'test:packed -- --short')), npm('soak', 'bench -- soak --short')],
     [
       slow(npm('upgrade', 'test:upgrade')),
       npm('deploy', 'test:deploy -- --short'),
@@ -93,6 +98,7 @@ export const stages = [
       npm('tiering-full', 'test:tiering -- --full --kills 200'),
       npm('tiering-servers', 'test:tiering -- --servers minio,garage'),
       npm('cluster-full', 'test:faults -- cluster'),
+      npm('packed-full', 'test:packed'),
       npm('deploy-full', 'test:deploy'),
       npm('browser-large', 'test:browser -- --size large'),
       npm('faults', 'test:faults'),

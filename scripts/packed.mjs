@@ -4,8 +4,8 @@
 // - types: TypeScript programs with `import` and with `require`
 // - node-test, vitest, jest: tests with the test broker; bun: the client, and the refusal of the server
 // - nest-11, nest-12: the tests of test/nestjs; nest-new-*: an application as the NestJS CLI creates it
-// Arguments choose: `npm run test:packed -- git-url`. Runs two projects at a time. Requires git and
-// the npm registry.
+// Arguments choose: `npm run test:packed -- git-url`. `--short` leaves out git-url and nest-new-*, which
+// build whole projects. Runs two projects at a time. Requires git and the npm registry.
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,7 +21,7 @@ import { checkTypes } from './packed/types.mjs'
 
 /** The slowest ones are first. */
 const projects = {
-  'git-url': { isFromGit: true, use: sendFirstMessage },
+  'git-url': { isFromGit: true, isLong: true, use: sendFirstMessage },
   'nest-new-11': nestNew('11.0.24', []),
   'nest-new-12-cjs': nestNew12('cjs'),
   'nest-new-12-esm': nestNew12('esm'),
@@ -36,7 +36,9 @@ const projects = {
   'nest-12': nest('12.5.1', '12.1.1'),
 }
 
-const chosen = process.argv.slice(2)
+const isShort = process.argv.includes('--short')
+const chosen = process.argv.slice(2).filter((word) => word !== '--short')
+const isChosen = (name) => (chosen.length > 0 ? chosen.includes(name) : !(isShort && projects[name].isLong))
 const unknown = chosen.find((name) => !Object.hasOwn(projects, name))
 if (unknown) {
   process.stderr.write(`There is no project ${unknown}. Projects: ${Object.keys(projects).join(', ')}\n`)
@@ -48,7 +50,7 @@ await runSuite('packed', async (report) => {
   try {
     await runIn('.', ['npm', 'pack', '--ignore-scripts', '--silent', '--pack-destination', dir])
     const tarball = join(dir, readdirSync(dir)[0])
-    const waiting = Object.keys(projects).filter((name) => chosen.length === 0 || chosen.includes(name))
+    const waiting = Object.keys(projects).filter(isChosen)
     const work = async () => {
       for (let name = waiting.shift(); name; name = waiting.shift())
         await report.check(name, (t) => tryOut(projects[name], { cwd: join(dir, name), t, tarball }))
@@ -75,7 +77,8 @@ async function checkWindows({ cwd, t }) {
 }
 
 function nestNew(version, flags) {
-  return { packages: [`@nestjs/cli@${version}`], use: (place) => checkNewNestProject(place, flags) }
+  const packages = [`@nestjs/cli@${version}`]
+  return { packages, isLong: true, use: (place) => checkNewNestProject(place, flags) }
 }
 
 /** NestJS 12 consists of ES modules, which Jest can `require` only under Node.js 24. Its CLI needs 22. */

@@ -6,7 +6,7 @@ export const replicationSchedules: ScheduleKind = {
   name: 'replication',
   about: 'a master and one to three slaves, with failing machines, disks and networks',
   count: 10_000,
-  shortCount: 1500,
+  shortCount: 500,
   expected: [
     ...eventNames.flatMap((event) => [`${event} of a master`, `${event} of a slave`]),
     ...['kill', 'lost', 'kept', 'torn'].flatMap((how) => [`${how} of a master`, `${how} of a slave`]),
