@@ -15,8 +15,7 @@ export interface JmsStage extends Stage {
   readonly crashLeader: (share: number) => void
 }
 
-const SINGLE_ROUTES = { kept: 3, work: 3, events: 2, composite: 1 } as const
-const TRANSACTED_ROUTES = { ...SINGLE_ROUTES, crossing: 5 } as const
+const ROUTE_WEIGHTS = { kept: 3, work: 3, events: 2, composite: 1, crossing: 5 } as const
 
 /** One process of a client. After a crash, the next one has a new name and repeats nothing. */
 abstract class JmsProcess {
@@ -41,8 +40,7 @@ abstract class JmsProcess {
   /** The large messages are consumed, and leave log files that are worth sorting. */
   protected addTo(unit: Unit, route: Route): Sent {
     const [{ clock, random }, { isCalm, ledger, tally }] = [this.machine, this.stage]
-    // a crash can repeat a due message in a RocketMQ topic
-    const delayMs = route !== 'crossing' && this.machine.happens(0.1) ? 1 + below(random, DELAY_MS_MAX) : 0
+    const delayMs = this.machine.happens(0.1) ? 1 + below(random, DELAY_MS_MAX) : 0
     if (delayMs > 0) tally.add('delayed send')
     return ledger.add(unit, {
       ...{ producer: this.name, route, delayMs, color: draw(random, { red: 1, blue: 1 }) },
@@ -99,7 +97,7 @@ class Sending extends JmsProcess {
     const { random } = this.machine
     for (let left = 1 + below(random, 3); left > 0; left--) {
       const unit = this.stage.ledger.begin('unknown')
-      this.addTo(unit, draw(random, SINGLE_ROUTES))
+      this.addTo(unit, draw(random, ROUTE_WEIGHTS))
       this.#unanswered.push(unit)
     }
     this.aimCrash(0.02)
@@ -127,7 +125,7 @@ class Transacting extends JmsProcess {
     if (!this.#open) link.client.transact('begin')
     const unit = this.#open ?? this.stage.ledger.begin('absent')
     for (let left = 1 + below(random, 4); left > 0; left--)
-      link.send(this.addTo(unit, draw(random, TRANSACTED_ROUTES)), IN_TRANSACTION)
+      link.send(this.addTo(unit, draw(random, ROUTE_WEIGHTS)), IN_TRANSACTION)
     this.#open = this.machine.happens(0.4) ? unit : undefined
     if (!this.#open) await this.endTransaction(link, unit)
   }
