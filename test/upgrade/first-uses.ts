@@ -5,8 +5,12 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { ConsumerGroupHeartbeat } from '#ternmq/gateways/kafka/consumer-groups/consumer-api.ts'
 import { ShareGroupHeartbeat } from '#ternmq/gateways/kafka/share/member-calls.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
+import { DESTINATION_INFO } from '#ternmq/gateways/openwire/codec/commands.ts'
+import { TestOpenWireClient } from '#ternmq/gateways/openwire/test-kit/test-client.ts'
+import { dial } from '../gateways/drivers/driver.ts'
 import { stomp } from '../gateways/drivers/stomp.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
+import { until } from '../harness/eventually.ts'
 import { ManagementClient } from '../harness/management-client.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { FaultLog } from '../harness/test-system.ts'
@@ -26,6 +30,8 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'consumer-protocol': 8,
   tiered: 9,
   jms: 10,
+  'held-records': 11,
+  'temporary-names': 11,
 }
 
 /** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
@@ -64,11 +70,28 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     await broker.restart({ settings: { tieredStoreUrl: pathToFileURL(`${broker.dir}-bucket`).href } })
     await broker.restart({ settings: { tieredStoreUrl: undefined } })
   },
-  jms: async (broker) => {
-    await broker.restart({ settings: { stompListenPort: broker.ports.spare } })
-    const client = await stomp.connect(`${broker.host}:${broker.ports.spare}`)
-    await client.send('work', 'first').finally(() => client.close())
-    await broker.restart({ settings: { stompListenPort: undefined } })
+  jms: (broker) => sendByStomp(broker, 'work'),
+  'held-records': async (broker) => {
+    await new TestCli(broker).json('topic', 'create', TOPIC)
+    await sendByStomp(broker, TOPIC)
+  },
+  'temporary-names': async (broker) => {
+    const { spare } = broker.ports
+    await broker.restart({ settings: { amqpManagementPort: spare } })
+    const api = new ManagementClient(spare)
+    await api.expect(201, 'guest PUT users/ann', { password: 'ann', tags: '' })
+    await api.expect(201, 'guest PUT permissions/%2F/ann', { configure: '.*', read: '.*', write: '.*' })
+    await broker.restart({ settings: { amqpManagementPort: undefined, openwireListenPort: spare } })
+    const client = new TestOpenWireClient(await dial(`${broker.host}:${spare}`), 'a')
+    client.greet()
+    client.logIn({ user: 'ann', password: 'ann' })
+    client.command(DESTINATION_INFO, {
+      destinations: [{ kind: 'tempQueue', name: 'ID:a:1' }],
+      needsResponse: true,
+    })
+    await until(() => client.events.filter((event) => event === 'ok').length === 2)
+    client.connection.destroy()
+    await broker.restart({ settings: { openwireListenPort: undefined } })
   },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
@@ -81,6 +104,13 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: TOPIC, configEntries }]
     await admin.alterConfigs({ resources, validateOnly: false }).finally(() => admin.disconnect())
   },
+}
+
+async function sendByStomp(broker: BrokerProcess, topic: string): Promise<void> {
+  await broker.restart({ settings: { stompListenPort: broker.ports.spare } })
+  const client = await stomp.connect(`${broker.host}:${broker.ports.spare}`)
+  await client.send(topic, 'first').finally(() => client.close())
+  await broker.restart({ settings: { stompListenPort: undefined } })
 }
 
 async function withClient(

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { isBusy } from '../../base/errors.ts'
+import { isBusy, MqError } from '../../base/errors.ts'
 import { OPERATOR } from '../exchanges/model/clients.ts'
 import { testMessage } from '../exchanges/test-kit/test-hosts.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
@@ -71,7 +71,7 @@ describe('records in topics and streams', () => {
     for (const share of [0.2, 0.5, 0.8]) {
       const test = await opened(t)
       commit(test, ...bodies.map((body) => message(body)))
-      await cutNextWrite(test, 0.8)
+      await cutNextWrite(test, 0.75)
       const starting = test.crash()
       const refusals: unknown[] = []
       test.fixture.put({ topic: 'orders', body: 'foreign' })
@@ -84,7 +84,7 @@ describe('records in topics and streams', () => {
           }
         },
       })
-      const { mock } = t.mock.method(test.broker.queues, 'remove', () => {
+      const { mock } = t.mock.method(test.broker.queues, 'seal', () => {
         mock.restore()
         test.run.disk.crashAt(test.run.disk.opCount, share)
       })
@@ -132,6 +132,37 @@ describe('records in topics and streams', () => {
     assert.deepEqual([queued, first, third], [['held', 'large', 'plain', 'large'], 'held', 'plain'])
     assert.equal(held, direct)
     assert.equal(test.broker.queues.totals.published, 8)
+  })
+
+  it('keep nothing of a transaction whose queues fail', async (t) => {
+    const test = await opened(t)
+    commit(test, message('a'))
+    const { mock } = t.mock.method(test.broker.queues, 'publishAll', () => {
+      throw new MqError('notWritable', 'the next file cannot be created')
+    })
+    assert.throws(() => commit(test, message('b'), message('c')), { kind: 'notWritable' })
+    mock.restore()
+    commit(test, message('d'))
+    await test.pass(0)
+    await test.crash()
+    assert.deepEqual(await contents(test), Array(3).fill(['a', 'd']))
+  })
+
+  it('wait for a topic that fails, without holding up others', async (t) => {
+    const test = await opened(t)
+    const { writer } = test.broker.bridge.access
+    const append = writer.append.bind(writer)
+    const { mock } = t.mock.method(writer, 'append', (...args: Parameters<typeof append>) => {
+      if (args[0].name === 'orders') throw new MqError('storeUnreadable', 'the folder is unreadable')
+      return append(...args)
+    })
+    commit(test, message('a'))
+    await test.pass(500)
+    assert.throws(() => test.send('amq.topic', 'orders.paid', 'b'), { kind: 'busy' })
+    test.send('amq.topic', 'other', 'c')
+    assert.deepEqual(await contents(test), [['a', 'c'], [], ['a', 'c']])
+    mock.restore()
+    assert.deepEqual((await contents(test))[1], ['a'])
   })
 
   it('are dropped with their topic', async (t) => {

@@ -26,7 +26,7 @@ interface Taken {
   error: unknown
 }
 
-/** Moves the messages of queues into topics. A record precedes its ack in the log, so a crash can only repeat it. */
+/** Moves the messages of queues into topics. A record is atomic with its ack, or below that feature level precedes it. */
 export class QueueMover {
   readonly #access: TopicAccess
 

@@ -85,6 +85,14 @@ export class TopicBridge implements HostExtension {
     for (const queue of route.streams) route.outcome |= this.streams.store(queue, route) << DEMAND_SHIFT
   }
 
+  get heldCount(): number {
+    return this.access.held.openCount
+  }
+
+  takeBack(heldCount: number): void {
+    this.access.held.takeBack(heldCount)
+  }
+
   deliver(route: Route): void {
     if (route.isDelayed) return
     for (const { type } of route.claims) if (type !== DELAYED_TYPE) this.sessions.deliver(route)

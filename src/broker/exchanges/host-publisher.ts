@@ -79,12 +79,14 @@ export class HostPublisher {
     const bytesMax = this.#checkAll(routes, actor)
     const queued = routes.filter((route) => route.queues.length > 0)
     const store = (): boolean => {
-      for (const route of extended) {
-        extension()?.store(route)
-        route.shareBodies()
-        route.forgetDecoded()
-      }
-      const isTaken = queued.length === 0 || engine.publishAll(queued)
+      const isTaken = this.#orNothing(() => {
+        for (const route of extended) {
+          extension()?.store(route)
+          route.shareBodies()
+          route.forgetDecoded()
+        }
+        return queued.length === 0 || engine.publishAll(queued)
+      })
       for (const route of extended) {
         extension()?.deliver(route)
         route.forgetDecoded()
@@ -121,12 +123,34 @@ export class HostPublisher {
   #storeEach(route: RouteFinder, queues: readonly Queue[]): number {
     const { parts } = this.#state
     const extension = route.needsExtension ? parts.extension() : undefined
-    extension?.store(route)
-    route.shareBodies()
-    const isTaken = queues.length === 0 || parts.engine.publish(route.message, queues)
-    route.shareBodies()
+    const isTaken = extension && route.isAtomic ? this.#putOrNothing(route, queues) : this.#put(route, queues)
     extension?.deliver(route)
     return isTaken ? route.outcome : route.outcome | REFUSED
+  }
+
+  #put(route: RouteFinder, queues: readonly Queue[]): boolean {
+    const { engine, extension } = this.#state.parts
+    if (route.needsExtension) extension()?.store(route)
+    route.shareBodies()
+    const isTaken = queues.length === 0 || engine.publish(route.message, queues)
+    route.shareBodies()
+    return isTaken
+  }
+
+  #putOrNothing(route: RouteFinder, queues: readonly Queue[]): boolean {
+    return this.#orNothing(() => this.#put(route, queues))
+  }
+
+  /** If it throws, topics and streams do not keep what it has given them. */
+  #orNothing(store: () => boolean): boolean {
+    const extension = this.#state.parts.extension()
+    const heldCount = extension?.heldCount ?? 0
+    try {
+      return store()
+    } catch (error) {
+      extension?.takeBack(heldCount)
+      throw error
+    }
   }
 
   /** A gateway limits the bytes that it has received, but the extension stores inflated bodies. @returns those of the largest record */

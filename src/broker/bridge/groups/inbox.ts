@@ -58,7 +58,7 @@ export class Inbox {
     const copies = newCopies(this.#parts, records, receipt, topic)
     const record = new RecordScan()
     let { bornMs, next } = receipt
-    access.held.check()
+    access.held.check(topic)
     engine.checkPublish(0)
     receipts.set(outbox, { ...receipt, planned: this.#placesFor(copies, topic) })
     engine.seal()

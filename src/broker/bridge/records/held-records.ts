@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Feature } from '../../../base/release.ts'
-import { type RecordScan, recordsIn } from '../../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import { idOf } from '../../metadata/topic-ids.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { Queue, QueueShape } from '../../queues/model/queue.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
@@ -9,26 +9,27 @@ import { SHELF_OWNER } from '../../queues/model/queue-owner.ts'
 import { idsOf } from '../../queues/model/runs.ts'
 import type { MessageContent } from '../../send/record-sender.ts'
 import type { BridgeParts } from '../model/bridge-parts.ts'
-import { type HeldRecord, packHeld, unpackHeld } from './held-record.ts'
-import { contentIn, readFrom } from './stored-records.ts'
+import { type HeldRecord, packHeld, storedCountOf, unpackHeld } from './held-record.ts'
 
 export const HELD_RECORDS: Feature = { name: 'held-records', level: 11 }
 
 const SHELF: QueueShape = { space: '\0records', lifetime: 'durable', isAutoDelete: false, details: '' }
 const RETRY_MS = 100
 
+/** Of one entry. The store's own limits see these records only when they are written. */
+const OPEN_BYTES_MAX = 16 * 1024 * 1024
+
 type Append = (topic: Topic, record: HeldRecord) => void
 
-/** The held records of one term of the engine. */
-class Round {
-  /** In the order of their ids. The shelf keeps all until the last one is written. */
-  records: HeldRecord[] = []
-  /** By id: those that their topics have. */
-  readonly written = new Set<number>()
-  /** How many of the others each queue will get. */
-  readonly counts = new Map<ConsumeQueue, number>()
-  /** Why they were not written in their turn. */
-  problem: string | undefined
+/** The held records of one queue, in order. The shelf keeps all until the last one is written. */
+interface Line {
+  readonly topic: Topic
+  readonly queueId: number
+  readonly records: HeldRecord[]
+  /** How many the queue has. Undefined until those of an earlier term are compared with it. */
+  writtenCount: number | undefined
+  /** Why it was not written with its entry. */
+  problem?: string
 }
 
 /**
@@ -38,171 +39,214 @@ class Round {
 export class HeldRecords {
   readonly #parts: BridgeParts
   readonly #append: Append
-  #round = new Round()
+  /** By `keyOf`. */
+  readonly #lines = new Map<string, Line>()
+  /** Those that wait for another attempt. */
+  readonly #stalled = new Set<Line>()
+  /** The line of each record of the open entry, and their size. */
+  #open: Line[] = []
+  #openBytes = 0
+  /** The shelf, while its records are read after a takeover. */
+  #loading: { readonly shelf: Queue } | undefined
 
   constructor(parts: BridgeParts, append: Append) {
     this.#parts = parts
     this.#append = append
     parts.engine.addOwner(SHELF.space, SHELF_OWNER)
-    parts.engine.listen({
-      serving: () => this.#takeOver(),
-      sealed: () => {
-        const round = this.#round
-        if (round.records.length > 0 && !round.problem) this.#release(round)
-      },
-    })
+    parts.engine.listen({ serving: () => this.#takeOver(), sealed: () => this.#sealed() })
   }
 
-  /** @throws MqError busy while a new record would overtake those of an earlier turn */
-  check(): void {
-    const { problem } = this.#round
-    if (problem) throw new MqError('busy', `earlier messages for topics must be stored first: ${problem}`)
+  /** For `takeBack`. */
+  get openCount(): number {
+    return this.#open.length
   }
 
-  /** Whether the next record must be held. Once one is, the others of its turn wait behind it. */
-  takes(isAtomic: boolean): boolean {
-    return this.#round.records.length > 0 || (isAtomic && this.#parts.store.features.allows(HELD_RECORDS))
+  /** @throws MqError busy */
+  check(topic: Topic): void {
+    if (this.#loading || this.#openBytes > OPEN_BYTES_MAX)
+      throw new MqError('busy', 'earlier messages for topics must be stored first')
+    for (const line of this.#stalled)
+      if (line.topic === topic)
+        throw new MqError('busy', `earlier messages for topic ${topic.name} must be stored first`)
+  }
+
+  /** Whether the next record must be held. It must not overtake those that are. */
+  takes(queue: ConsumeQueue, isAtomic: boolean): boolean {
+    return this.#lineOf(queue) !== undefined || (isAtomic && this.#parts.store.features.allows(HELD_RECORDS))
   }
 
   /** The offset that follows the held records, if no other record comes before their entry. */
   nextOffsetOf(queue: ConsumeQueue): number {
-    return queue.nextOffset + (this.#round.counts.get(queue) ?? 0)
+    const line = this.#lineOf(queue)
+    return queue.nextOffset + (line ? line.records.length - (line.writtenCount ?? 0) : 0)
   }
 
-  /** Must follow a `QueueEngine.checkPublish`. @returns the log position of the body */
-  hold(
-    { name, storedId }: Topic,
-    queue: ConsumeQueue,
-    content: MessageContent,
-    original: QueueMessage,
-  ): number {
+  /** Must follow `check` and a `QueueEngine.checkPublish`. @returns the log position of the body */
+  hold(topic: Topic, queue: ConsumeQueue, content: MessageContent, original: QueueMessage): number {
     const { clock, engine, store } = this.#parts
-    const round = this.#round
     const { nextOffset: from, queueId } = queue
-    const place = { topic: name, topicId: storedId ?? '', queueId, from, bornMs: Math.floor(clock.nowMs()) }
+    const place = {
+      topic: topic.name,
+      topicId: idOf(topic),
+      queueId,
+      from,
+      bornMs: Math.floor(clock.nowMs()),
+    }
     const message = packHeld(place, content, original)
     store.features.use(HELD_RECORDS)
     engine.publish(message, [engine.create('', SHELF)])
     // no client sees this queue
     engine.totals.published--
-    round.records.push(unpackHeld(message))
-    round.counts.set(queue, (round.counts.get(queue) ?? 0) + 1)
+    this.#open.push(this.#add(topic, unpackHeld(message), 0))
+    this.#openBytes += message.wholeBytes
     return message.storedAt
   }
 
-  #isCurrent(round: Round): boolean {
-    return round === this.#round && this.#parts.engine.isServing
+  /** Drops the records that were held after `openCount` had this value, in the same synchronous stretch. */
+  takeBack(openCount: number): void {
+    for (const line of this.#open.splice(openCount)) this.#unshelve(line.records.splice(-1))
   }
 
-  #release(round: Round): void {
-    const { engine, store } = this.#parts
-    if (!this.#isCurrent(round)) return
+  #lineOf({ queueId, topic }: ConsumeQueue): Line | undefined {
+    const line = this.#lines.size > 0 ? this.#lines.get(keyOf(topic, queueId)) : undefined
+    return line?.topic.isDeleted ? undefined : line
+  }
+
+  #add(topic: Topic, record: HeldRecord, writtenCount: number | undefined): Line {
+    const { queueId } = record
+    const key = keyOf(topic.name, queueId)
+    const known = this.#lines.get(key)
+    if (known && known.topic !== topic) this.#write(known)
+    const line = this.#lines.get(key) ?? { topic, queueId, records: [], writtenCount }
+    this.#lines.set(key, line)
+    line.records.push(record)
+    return line
+  }
+
+  #sealed(): void {
+    this.#openBytes = 0
+    if (this.#open.length === 0) return
+    const lines = new Set(this.#open)
+    this.#open = []
+    this.#release([...lines].filter((line) => !this.#stalled.has(line)))
+  }
+
+  #release(lines: readonly Line[]): void {
+    const { engine } = this.#parts
     try {
       engine.seal()
-      // they were accepted, and a disk that has become full since then must not hold back their successors
-      store.passDue('routing', () => this.#writeAll(round))
-      const shelf = engine.create('', SHELF)
-      for (const { content, id } of round.records) engine.remove(shelf, id, content.bodyEnd - content.bodyAt)
-      this.#round = new Round()
+      for (const line of lines) {
+        try {
+          if (this.#isCurrent(line)) this.#write(line)
+        } catch (error) {
+          this.#stall(line, error)
+        }
+      }
       // so that one write has both entries
       engine.seal()
     } catch (error) {
-      this.#retry(round, error, () => this.#release(round))
+      for (const line of lines) this.#stall(line, error)
     }
   }
 
-  #writeAll({ records, written }: Round): void {
-    for (const record of records) {
-      const topic = this.#topicOf(record)
-      if (topic && !written.has(record.id)) this.#append(topic, record)
-      written.add(record.id)
-    }
+  /** The records of a deleted topic are only dropped. */
+  #write(line: Line): void {
+    const { queueId, records, topic } = line
+    // they were accepted, so a disk that has become full since then takes them too
+    this.#parts.store.passDue('routing', () => {
+      for (
+        line.writtenCount ??= 0;
+        line.writtenCount < records.length && !topic.isDeleted;
+        line.writtenCount++
+      )
+        this.#append(topic, records[line.writtenCount] as HeldRecord)
+    })
+    this.#unshelve(records.splice(0))
+    this.#lines.delete(keyOf(topic.name, queueId))
+    this.#stalled.delete(line)
   }
 
-  /** Undefined if it was deleted. */
-  #topicOf({ topic: name, topicId }: HeldRecord): Topic | undefined {
-    const topic = this.#parts.topics.get(name)
-    return (topic?.storedId ?? '') === topicId ? topic : undefined
+  #unshelve(records: readonly HeldRecord[]): void {
+    const { engine } = this.#parts
+    for (const { bodyBytes, id } of records) engine.remove(engine.create('', SHELF), id, bodyBytes)
   }
 
-  #retry(round: Round, error: unknown, again: () => void): void {
+  #isCurrent(line: Line): boolean {
+    return this.#lines.get(keyOf(line.topic.name, line.queueId)) === line && this.#parts.engine.isServing
+  }
+
+  #stall(line: Line, error: unknown): void {
     const { log, scope } = this.#parts
     const problem = messageOf(error)
-    if (!this.#isCurrent(round)) return
-    if (problem !== round.problem)
-      log.warn({ error: problem }, 'could not store messages in topics; retrying')
-    round.problem = problem
-    scope.after(RETRY_MS, again)
+    if (!this.#isCurrent(line)) return
+    if (problem !== line.problem)
+      log.warn({ topic: line.topic.name, error: problem }, 'could not store messages in a topic; retrying')
+    line.problem = problem
+    this.#stalled.add(line)
+    scope.after(RETRY_MS, () => void this.#resume(line))
+  }
+
+  async #resume(line: Line): Promise<void> {
+    const { queueId, records, topic } = line
+    try {
+      if (this.#isCurrent(line) && !topic.isDeleted)
+        line.writtenCount ??= await storedCountOf(this.#parts, topic, queueId, records)
+      if (this.#isCurrent(line)) this.#release([line])
+    } catch (error) {
+      this.#stall(line, error)
+    }
   }
 
   #takeOver(): void {
     const shelf = this.#parts.engine.find(SHELF.space, '')
-    this.#round = new Round()
-    if (!shelf?.listAt(0).count) return
-    this.#round.problem = 'those of the last leader or process are being read'
-    void this.#complete(this.#round, shelf)
+    this.#lines.clear()
+    this.#stalled.clear()
+    this.#open = []
+    this.#openBytes = 0
+    this.#loading = shelf?.listAt(0).count ? { shelf } : undefined
+    void this.#complete()
   }
 
-  async #complete(round: Round, shelf: Queue): Promise<void> {
+  async #complete(): Promise<void> {
+    const { engine, log, scope, topics } = this.#parts
+    const loading = this.#loading
+    const isCurrent = (): boolean => loading === this.#loading && engine.isServing
+    if (!loading) return
     try {
       // all earlier records are readable once an entry of this term is stored
-      await this.#parts.engine.stored()
-      round.records = await this.#load(shelf)
-      for (const [queue, records] of this.#byQueue(round.records))
-        for (const { id } of await this.#storedIn(queue, records)) round.written.add(id)
-      this.#release(round)
-    } catch (error) {
-      this.#retry(round, error, () => void this.#complete(round, shelf))
-    }
-  }
-
-  async #load(shelf: Queue): Promise<HeldRecord[]> {
-    const { engine, log } = this.#parts
-    const [reader, list] = [engine.reader(), shelf.listAt(0)]
-    const records: HeldRecord[] = []
-    for (const id of idsOf(list.runsFrom(0, list.count))) {
-      const message = await reader.copyOf(id)
-      if (message) records.push(unpackHeld(message))
-      else {
-        engine.totals.lost++
-        log.error({ id }, 'a message for a topic may be lost: its record is damaged')
-        engine.remove(shelf, id, 0)
+      await engine.stored()
+      const [reader, list] = [engine.reader(), loading.shelf.listAt(0)]
+      const all = new Map<number, HeldRecord | undefined>()
+      for (const id of idsOf(list.runsFrom(0, list.count))) {
+        const message = await reader.copyOf(id)
+        all.set(id, message && unpackHeld(message))
       }
+      if (!isCurrent()) return
+      for (const [id, record] of all) {
+        const topic = record && topics.get(record.topic)
+        if (topic && idOf(topic) === record.topicId) this.#stalled.add(this.#add(topic, record, undefined))
+        else this.#drop(id, record)
+      }
+      this.#loading = undefined
+      for (const line of this.#stalled) void this.#resume(line)
+    } catch (error) {
+      if (!isCurrent()) return
+      log.warn({ error: messageOf(error) }, 'could not read the messages that wait for topics; retrying')
+      scope.after(RETRY_MS, () => void (isCurrent() && this.#complete()))
     }
-    return records
   }
 
-  #byQueue(records: readonly HeldRecord[]): Map<ConsumeQueue, HeldRecord[]> {
-    const byQueue = new Map<ConsumeQueue, HeldRecord[]>()
-    for (const record of records) {
-      const topic = this.#topicOf(record)
-      if (!topic) continue
-      const queue = this.#parts.store.queues.queue(topic.queues, record.queueId)
-      if (!byQueue.get(queue)?.push(record)) byQueue.set(queue, [record])
+  #drop(id: number, record: HeldRecord | undefined): void {
+    const { engine, log } = this.#parts
+    if (record) log.warn({ topic: record.topic }, 'a message is dropped: its topic does not exist any more')
+    else {
+      engine.totals.lost++
+      log.error({ id }, 'a message for a topic may be lost: its record is damaged')
     }
-    return byQueue
-  }
-
-  /** Returns the first records, as far as the queue has them. No client can produce their properties. */
-  async #storedIn(queue: ConsumeQueue, records: readonly HeldRecord[]): Promise<readonly HeldRecord[]> {
-    const view = this.#parts.views.of(queue, 'all', 'uncommitted')
-    const { end } = view
-    let count = 0
-    for (let offset = records[0]?.from ?? end; offset < end && count < records.length; ) {
-      const read = await readFrom(this.#parts, view, offset)
-      if (read.next === offset) throw new MqError('busy', `topic ${queue.topic} is not readable at present`)
-      for (const stored of recordsIn(read.records)) if (isSame(stored, records[count])) count++
-      offset = read.next
-    }
-    return records.slice(0, count)
+    engine.remove(engine.create('', SHELF), id, record?.bodyBytes ?? 0)
   }
 }
 
-function isSame(stored: RecordScan, held: HeldRecord | undefined): boolean {
-  if (stored.bornTimestampMs !== held?.bornMs) return false
-  const [one, other] = [contentIn(stored), held.content]
-  return (
-    one.properties.compare(other.properties, 0, other.propertiesEnd) === 0 &&
-    one.body.compare(other.body, other.bodyAt, other.bodyEnd, one.bodyAt, one.bodyEnd) === 0
-  )
+function keyOf(topic: string, queueId: number): string {
+  return `${topic} ${queueId}`
 }

@@ -62,11 +62,10 @@ export class RecordWriter {
     const refusal = this.refusalOf(topic, message)
     if (refusal) throw refusal
     if (engine.refusal !== undefined) throw new MqError('notWritable', engine.refusal)
-    this.#held.check()
     if (quotas.has('send') && quotas.waitMs('send', { topic: topic.name }, clock.monoMs()) > 0)
       throw new MqError('busy', quotaExceeded({ topic: topic.name }))
     if ('config' in topic) this.#checkReplicas(topic)
-    else topic.slotFor(hashOf(message))
+    this.#held.check('config' in topic ? topic : topic.slotFor(hashOf(message)).outbox)
     engine.checkPublish(recordBytesMax(message))
   }
 
@@ -98,7 +97,7 @@ export class RecordWriter {
     const queue = store.queues.queue(topic.queues, queueId)
     const offset = this.#held.nextOffsetOf(queue)
     const content = contentOf(message, shown)
-    const position = this.#held.takes(isAtomic)
+    const position = this.#held.takes(queue, isAtomic)
       ? this.#held.hold(topic, queue, content, message)
       : this.append(topic, queueId, content, clock.nowMs())
     engine.shareBody(message, position)

@@ -52,6 +52,9 @@ export interface HostExtension {
   check(route: Route, actor: Actor): void
   /** Called after `check`, and before the queues get the message, so that they can share the body of a record. */
   store(route: Route): void
+  readonly heldCount: number
+  /** Undoes each `store` of an atomic route since `heldCount` had this value, because a later destination has failed. */
+  takeBack(heldCount: number): void
   /** Called when the queues have the message. */
   deliver(route: Route): void
   /** Loads what `checkBinding` must know of other brokers. It never rejects. */

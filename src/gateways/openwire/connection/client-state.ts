@@ -1,5 +1,4 @@
 import type { JmsClient } from '../../jms/client/jms-client.ts'
-import type { Seen } from '../../jms/model/requests.ts'
 import type { Consumer } from './consumer.ts'
 import { DeliveryIds } from './delivery-ids.ts'
 import { Dispatcher } from './dispatcher.ts'
@@ -31,9 +30,13 @@ export class ClientState {
     this.advisories = new SessionTable(client.peer)
   }
 
-  closeConsumers(scope: Scope, seen?: Seen): void {
+  /** @param last see `Seen`. Undefined if it is not known */
+  closeConsumers(scope: Scope, last?: number): void {
     for (const stop of this.advisories.remove(scope)) stop()
-    for (const consumer of this.consumers.remove(scope)) consumer.close(seen)
+    const consumers = this.consumers.remove(scope)
+    // an id from before a failover says nothing about the messages of this connection
+    const isOfConsumer = consumers.length === 1 && (last ?? 0) <= this.client.dispatch.tag
+    for (const consumer of consumers) consumer.close(last === undefined ? undefined : { last, isOfConsumer })
   }
 
   end(): void {

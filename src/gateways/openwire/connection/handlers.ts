@@ -95,10 +95,7 @@ export function handleCommand(
 function remove(state: ClientState, { id, lastDelivered }: ValueOf<typeof REMOVE_INFO>): void {
   const scope = id.consumer ?? id.producer ?? id.session ?? (id.connection && {})
   if (!scope) throw malformed('RemoveInfo has no id')
-  const last = state.ids.lastSeen(lastDelivered)
-  // an id from before a failover says nothing about the messages of this connection
-  const isOfConsumer = id.consumer !== undefined && (last ?? 0) <= state.client.dispatch.tag
-  if (!id.producer) state.closeConsumers(scope, last === undefined ? undefined : { last, isOfConsumer })
+  if (!id.producer) state.closeConsumers(scope, state.ids.lastSeen(lastDelivered))
   if (!id.consumer) state.producers.close(scope)
   if (id.connection) state.client.end()
 }
