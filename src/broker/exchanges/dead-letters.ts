@@ -1,7 +1,7 @@
 import type { Queue } from '../queues/model/queue.ts'
 import { NO_KEYS, QueueMessage } from '../queues/model/queue-message.ts'
 import type { DeathReason } from '../queues/model/queue-rules.ts'
-import { deadLetterQueueFor, jmsReasonOf, originOf } from './jms-dead-letters.ts'
+import { deadLetterQueueFor, originOf } from './jms-dead-letters.ts'
 import { OPERATOR } from './model/clients.ts'
 import type { Death } from './model/message-format.ts'
 import { isList, isTable, type Table, type Value } from './model/table.ts'
@@ -23,9 +23,8 @@ export function routeDeadLetter(
   host: VirtualHost,
   queue: Queue,
   message: QueueMessage,
-  given: DeathReason,
+  reason: DeathReason,
 ): boolean {
-  const reason = jmsReasonOf(host, queue, message, given)
   const format = host.state.parts.formats.of(message.format)
   const { settings } = host.queues.rulesOf(queue)
   const { 'dead-letter-exchange': exchange, 'dead-letter-routing-key': key } = settings

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
+import { textOf } from '../test-kit/test-queues.ts'
 import { OPERATOR } from './model/clients.ts'
 import type { Table } from './model/table.ts'
 import { TEST_FORMAT, TestHosts, testMessage } from './test-kit/test-hosts.ts'
@@ -58,28 +59,23 @@ describe('a JMS queue', () => {
     assert.deepEqual(origins.sort(), ['a', 'b'])
   })
 
-  it('treats a message as expired if it is rejected after its time to live', async (t) => {
+  it('keeps a rejected message with a time to live only if it would keep an expired one', async (t) => {
     const test = new TestHosts(t)
-    const rejections: (() => void)[] = []
-    test.consume(test.queue('q', QUEUE), (_, delivery) => rejections.push(() => delivery.reject()))
-    for (const [ttlMs, deliveryMode] of [
-      [2000, 1],
-      [2000, 2],
-      [9000, 1],
-    ] as const)
-      test.host.publisher.publish(
-        Object.assign(testMessage('', ['q'], { deliveryMode }), { ttlMs }),
-        OPERATOR,
-      )
-    await test.pass(1990)
-    for (const reject of rejections) reject()
+    test.consume(test.queue('q', QUEUE), (_, delivery) => delivery.reject())
+    for (const [type, ttlMs, deliveryMode] of [
+      ['dropped', 9000, 1],
+      ['persistent', 9000, 2],
+      ['endless', -1, 1],
+    ] as const) {
+      const message = testMessage('', ['q'], { deliveryMode })
+      message.setBody(Buffer.from(type))
+      test.host.publisher.publish(Object.assign(message, { ttlMs }), OPERATOR)
+    }
     await test.pass(10)
-    const causes: unknown[] = []
-    test.consume(test.queue(DLQ), (message) =>
-      causes.push(TEST_FORMAT.headersOf(message).dlqDeliveryFailureCause),
-    )
+    const kept: string[] = []
+    test.consume(test.queue(DLQ), (message) => kept.push(textOf(message)))
     await test.pass(1)
-    assert.deepEqual(causes, ['the message has expired', 'a consumer has rejected the message'])
+    assert.deepEqual(kept, ['persistent', 'endless'])
   })
 
   it('creates its dead-letter queue also at max-queues', async (t) => {

@@ -15,20 +15,6 @@ const CAUSES: Readonly<Record<DeathReason, string>> = {
   returned: 'the message has reached the delivery limit',
 }
 
-/** By the sender's clock, a message expires earlier than by that of the broker, which begins at its arrival. */
-const EARLY_EXPIRY_MS = 1000
-
-/** Qpid JMS rejects the messages that expire in its prefetch buffer. */
-export function jmsReasonOf(
-  host: VirtualHost,
-  queue: Queue,
-  { storedMs, ttlMs }: QueueMessage,
-  reason: DeathReason,
-): DeathReason {
-  if (reason !== 'rejected' || ttlMs < 0 || !host.queues.rulesOf(queue).jms) return reason
-  return storedMs + ttlMs - EARLY_EXPIRY_MS <= host.state.parts.engine.nowMs ? 'expired' : reason
-}
-
 /** Creates it on first use. @returns undefined if the rules of JMS drop the message */
 export function deadLetterQueueFor(
   host: VirtualHost,
@@ -39,7 +25,9 @@ export function deadLetterQueueFor(
   const { deadLetterQueue: name, dropsExpired } = host.queues.rulesOf(queue).jms ?? {}
   if (name === undefined || reason === 'overflow') return undefined
   const format = host.state.parts.formats.of(message.format)
-  if (reason === 'expired' && (dropsExpired || format.propertiesOf(message).deliveryMode !== PERSISTENT))
+  // Qpid JMS rejects the messages that expire in its buffer, by the clock of their sender
+  const mayHaveExpired = reason === 'expired' || (reason === 'rejected' && message.ttlMs >= 0)
+  if (mayHaveExpired && (dropsExpired || format.propertiesOf(message).deliveryMode !== PERSISTENT))
     return undefined
   const table = { [JMS_ARGUMENT]: 'queue', 'x-queue-type': 'classic', [DEAD_LETTER_QUEUE_ARGUMENT]: name }
   const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
