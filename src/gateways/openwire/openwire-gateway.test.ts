@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { OPERATOR } from '../../broker/exchanges/model/clients.ts'
+import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../broker/exchanges/model/jms-format.ts'
+import { QueueMessage } from '../../broker/queues/model/queue-message.ts'
 import {
   ACKS,
   CONSUMER_CONTROL,
@@ -8,8 +11,10 @@ import {
   MESSAGE_PULL,
   PRODUCER_INFO,
   REMOVE_INFO,
+  RESPONSE,
 } from './codec/commands.ts'
 import { encodeMap } from './codec/primitives.ts'
+import { Dispatcher } from './connection/dispatcher.ts'
 import { IN_TRANSACTION } from './test-kit/test-client.ts'
 import { TestOpenWire } from './test-kit/test-openwire.ts'
 
@@ -100,6 +105,46 @@ test('closing a session fails no message that another of its consumers has only 
     client.command(REMOVE_INFO, { id: { session: id }, lastDelivered })
   }
   assert.equal(messages.at(-2)?.redeliveries, 1)
+})
+
+test('a dead letter of another protocol has its original destination', async (t) => {
+  const site = await TestOpenWire.open(t)
+  const client = await site.connect('a')
+  const { hosts } = site.test.broker
+  const properties = new Map([ORIGINAL_ADDRESS, ORIGINAL_QUEUE].map((name) => [name, 'q'.repeat(99)]))
+  hosts.formats.addJms({
+    id: 99,
+    headOf: () => ({ isPersistent: true, priority: 4, timestampMs: 0, properties }),
+    bodyOf: () => ({ kind: 'bytes', bytes: Buffer.from('a') }),
+    groupOf: () => undefined,
+    headWith: () => assert.fail(),
+  })
+  client.consume('dead')
+  await site.expect(client)
+  hosts.get('/').publisher.publish(Object.assign(new QueueMessage(), { format: 99, key: 'dead' }), OPERATOR)
+  await site.expect(client, 'got a')
+  assert.deepEqual(client.messages[0]?.originalDestinations, [{ kind: 'queue', name: 'q'.repeat(99) }])
+})
+
+test('an error in a delivery ends its connection, and keeps the message', async (t) => {
+  const site = await TestOpenWire.open(t)
+  const [client, reader] = [await site.connect('a'), await site.connect('r')]
+  const { mock } = t.mock.method(Dispatcher.prototype, 'send', () => assert.fail('a bug'))
+  client.send('q', 'a')
+  client.consume('q')
+  await site.expect(client, 'closed')
+  mock.restore()
+  assert.match(site.errors.splice(0).join(), /could not deliver/)
+  reader.consume('q')
+  await site.expect(reader, 'got a')
+})
+
+test('a response that a failover replays is ignored', async (t) => {
+  const site = await TestOpenWire.open(t)
+  const client = await site.connect('a', FAILOVER)
+  client.command(RESPONSE, { correlationId: 0 })
+  client.send('q', 'a', SYNC)
+  await site.expect(client, 'ok')
 })
 
 test('a pull has exactly one result', async (t) => {

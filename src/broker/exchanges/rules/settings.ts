@@ -60,6 +60,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
       types: ['classic'],
       isLoose: true,
     },
+    'jms-interest': { check: () => undefined, types: ['classic'], isLoose: true },
     'jms-dead-letter-queue': {
       check: (value) => NAME(value) ?? UNRESERVED(value),
       types: ['classic'],

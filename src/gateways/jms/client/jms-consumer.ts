@@ -28,6 +28,8 @@ export interface ConsumerOwner extends Session {
   readonly consumers: Set<JmsConsumer>
   readonly dispatch: Dispatch
   readonly heldLimit: HeldLimit
+  /** Ends the connection. */
+  force(reason: string): void
 }
 
 /** A consumer or browser of any destinations. */
@@ -39,6 +41,7 @@ export class JmsConsumer implements ReaderOwner {
   readonly readers = new Map<Queue, QueueReader>()
   readonly #sink: Sink
   readonly #topics: readonly Destination[]
+  #hasFailed = false
   #stopWatching: (() => void) | undefined
   /** Tells the last `whenDry` that a queue has nothing more. */
   #dried: ((queue: Queue) => void) | undefined
@@ -62,7 +65,7 @@ export class JmsConsumer implements ReaderOwner {
 
   get credit(): number {
     const credit = Math.min(this.#sink.credit, this.session.heldLimit.room)
-    return credit > 0 && this.session.window.isOpen ? credit : 0
+    return credit > 0 && !this.#hasFailed && this.session.window.isOpen ? credit : 0
   }
 
   resume(): void {
@@ -115,8 +118,13 @@ export class JmsConsumer implements ReaderOwner {
     dispatch.expiresMs = ttlMs < 0 ? 0 : storedMs + ttlMs + parts.broker.queues.state.shiftMs
     dispatch.destination = destination
     if (!isSettled) this.held.add(dispatch.tag, delivery)
-    window.count(this.#sink.deliver(message, dispatch))
-    if (isSettled) delivery.ack()
+    try {
+      window.count(this.#sink.deliver(message, dispatch))
+      if (isSettled) delivery.ack()
+    } catch (error) {
+      this.#fail(error)
+      if (isSettled) delivery.release(true)
+    }
   }
 
   lost(reader: QueueReader): void {
@@ -196,6 +204,14 @@ export class JmsConsumer implements ReaderOwner {
     this.session.peer.countMemory(-READER_BYTES)
     subscription.cancel()
     if (!destination && !this.order.subscription && queues.isServing) queues.delete(queue)
+  }
+
+  /** One message must not end the process. Its frame may be incomplete, so the connection ends. */
+  #fail(error: unknown): void {
+    const { parts, peer } = this.session
+    parts.log.error({ err: error, peer: peer.address }, 'could not deliver a message')
+    this.#hasFailed = true
+    parts.turn.addWork(() => this.session.force('could not deliver a message; see the log of the broker'))
   }
 
   #orEnd(work: () => void): void {

@@ -73,7 +73,7 @@ export interface Dispatch {
   destination: Destination
 }
 
-/** The gateway's side of a consumer. Its methods must not throw. */
+/** The gateway's side of a consumer. An error of `deliver` ends the connection, and `ended` must not throw. */
 export interface Sink {
   /** How many messages it takes now. Call `JmsConsumer.resume` when that rises from 0. */
   readonly credit: number

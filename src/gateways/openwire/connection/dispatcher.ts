@@ -1,6 +1,8 @@
 import type { JmsFormat } from '../../../broker/exchanges/model/jms-format.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { byteAt, putInt32 } from '../../../protocol/bytes/big-endian.ts'
+import type { JmsHead } from '../../../protocol/jms/content.ts'
+import type { Destination } from '../../../protocol/jms/destination.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
 import { MESSAGE_DISPATCH } from '../codec/commands.ts'
@@ -15,6 +17,7 @@ import {
   ID_AT,
   IS_COMPRESSED_AT,
   OPENWIRE_FORMAT,
+  originalDestinationsIn,
   originalDestinationsOf,
   readMessageId,
   skipHeaders,
@@ -56,12 +59,15 @@ export class Dispatcher {
   /** The consumer id and the destination are encoded. @returns the size of the content */
   send(consumerId: Buffer, destination: Buffer, stored: QueueMessage, dispatch: Dispatch): number {
     const { agreement, peer } = this.#replies
-    const message = stored.format === OPENWIRE_FORMAT ? stored : this.#converted(stored)
+    const foreign =
+      stored.format === OPENWIRE_FORMAT ? undefined : this.#formats.jms(stored.format).headOf(stored)
+    const message = foreign ? this.#converted(stored, foreign) : stored
+    const originals = foreign ? originalDestinationsIn(foreign) : originalDestinationsOf(stored)
     const { body, bodyAt, bodyBytes, bodyEnd, head, headAt, headEnd } = message
     writer.reset(agreement.version).int(0).byte(MESSAGE_DISPATCH.type).zeros(COMMAND_BYTES)
     writer.raw(consumerId).raw(destination).type(byteAt(head, headAt)).zeros(COMMAND_BYTES)
     reader.set(head, headAt + ID_AT, headEnd)
-    this.#writeIds(message, destination, dispatch.tag)
+    this.#writeIds(destination, originals, dispatch.tag)
     const headersAt = reader.at
     const expirationAt = skipHeaders(reader)
     writer
@@ -83,7 +89,7 @@ export class Dispatcher {
   }
 
   /** From `producerId` to `originalTransactionId` of `MESSAGE`. */
-  #writeIds(message: QueueMessage, destination: Buffer, tag: number): void {
+  #writeIds(destination: Buffer, originals: Destination[], tag: number): void {
     const { encodedProducerId } = this.#ids
     const { at: idAt, buffer: head } = reader
     reader.skipString()
@@ -92,7 +98,7 @@ export class Dispatcher {
     const sequenceAt = reader.skip(8)
     if (isOwn) writer.raw(head, producerAt, sequenceAt)
     else writer.raw(encodedProducerId)
-    writeDestinations(writer.raw(destination).flag(false), originalDestinationsOf(message))
+    writeDestinations(writer.raw(destination).flag(false), originals)
     writer.type(ID_TYPES.message)
     if (isOwn && this.#replacesIds) writer.string(readMessageId(reader.set(head, idAt, reader.end)))
     else if (writer.version >= TEXT_VIEW_VERSION) writer.raw(head, idAt, producerAt)
@@ -116,9 +122,8 @@ export class Dispatcher {
     writer.int(redeliveries)
   }
 
-  #converted(stored: QueueMessage): QueueMessage {
-    const format = this.#formats.jms(stored.format)
-    const [head, body] = [format.headOf(stored), format.bodyOf(stored)]
+  #converted(stored: QueueMessage, head: JmsHead): QueueMessage {
+    const body = this.#formats.jms(stored.format).bodyOf(stored)
     const content = encodeBody(body)
     const messageId = head.messageId ?? fallbackIdOf(stored)
     const message = new QueueMessage()

@@ -13,6 +13,7 @@ import {
   PRODUCER_INFO,
   REMOVE_INFO,
   REMOVE_SUBSCRIPTION,
+  RESPONSE,
   SESSION_INFO,
   TRANSACTION_INFO,
 } from '../codec/commands.ts'
@@ -67,7 +68,8 @@ const HANDLERS: ReadonlyMap<number, Handler<Reader>> = new Map([
   confirmed(BROKER_INFO, () => {
     throw new Refusal('unsupported', 'networks of brokers are not supported')
   }),
-  ...[SESSION_INFO, CONNECTION_CONTROL, FLUSH].map((each) => confirmed(each)),
+  // with a transaction whose end was under way, a failover replays the client's own placeholder for the response
+  ...[RESPONSE, SESSION_INFO, CONNECTION_CONTROL, FLUSH].map((each) => confirmed(each)),
 ])
 
 /** @throws MqError badFrame. All other errors only refuse their command */

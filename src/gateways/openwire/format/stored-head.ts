@@ -79,12 +79,16 @@ export function decodeHead({ head, headAt, headEnd }: QueueMessage): JmsHead {
   }
 }
 
-/** Where a dead letter was sent. Empty for other messages. */
+/** Like `originalDestinationsIn`, for a message that was stored in this format. */
 export function originalDestinationsOf(message: QueueMessage): Destination[] {
   const { head, headAt, headEnd } = message
   if (headEnd - headAt < DEAD_HEAD_BYTES_MIN || !head.subarray(headAt, headEnd).includes(ORIGINAL_ADDRESS))
     return []
-  const { properties } = decodeHead(message)
+  return originalDestinationsIn(decodeHead(message))
+}
+
+/** Where a dead letter was sent. Empty for other messages. */
+export function originalDestinationsIn({ properties }: JmsHead): Destination[] {
   const name = properties.get(ORIGINAL_ADDRESS)
   if (typeof name !== 'string' || name.trim() === '') return []
   return [{ kind: name === properties.get(ORIGINAL_QUEUE) ? 'queue' : 'topic', name }]
