@@ -1,5 +1,5 @@
-// Measures all figures of the README, and two shards, with three runs each. Takes over an hour, and needs the
-// machine for itself. A bench that fails does not stop the others.
+// Measures the README's figures beside RocketMQ and Kafka, and two shards, with three runs each. Takes over an
+// hour, and needs the machine for itself. A bench that fails does not stop the others.
 //
 // --write    writes the reports into their pages, and the summaries
 // --only     some of: startup, comparison, kafka, grpc, shards
