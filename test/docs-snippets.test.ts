@@ -50,6 +50,10 @@ describe('the code in README.md and docs/', () => {
     })
   }
 
+  it('is the same in the Chinese README', () => {
+    assert.deepEqual(snippetsOf('README.zh-CN.md'), snippetsOf('README.md'))
+  })
+
   it('begins with a short program that is valid JavaScript', () => {
     const [program = ''] = snippetsOf('README.md')
     assert.ok(program.trim().split('\n').length < 20)

@@ -6,12 +6,16 @@ import { projectDir } from '../measure/paths.ts'
 import { table } from '../measure/report.ts'
 import { isPublishable, ReportTarget } from '../measure/report-target.ts'
 import { medianAt } from './report-cells.ts'
-import { summaryPages } from './summaries.ts'
+import { NOT_MEASURED, summaryPages } from './summaries.ts'
 
 describe('the performance summaries', () => {
   it('have the figures of the reports', () => {
     for (const [path, text] of summaryPages())
       assert.equal(readFileSync(join(projectDir, path), 'utf8'), text, `${path} is out of date: npm run docs`)
+  })
+
+  it('find each of their figures in a report', () => {
+    for (const [path, text] of summaryPages()) assert.ok(!text.includes(`| ${NOT_MEASURED} `), path)
   })
 
   it('take a median from the table that has both its row and its column', () => {

@@ -18,6 +18,7 @@ export const publishedReport: Reports = (page) => read(`docs/performance/${page}
 export function summaryPages(): Map<string, string> {
   const summaries = {
     'README.md': headlines(publishedReport),
+    'README.zh-CN.md': headlines(publishedReport),
     'docs/performance.md': fullSummary(publishedReport),
     'docs/operations/sizing.md': largeCluster(publishedReport('catalogue')),
   }

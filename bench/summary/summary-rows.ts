@@ -42,11 +42,14 @@ function inColumns(page: string, peer: string): (figure: string) => Cells {
   })
 }
 
+const besideActivemq = inColumns('jms', 'ActiveMQ Classic 6.1.8')
 const besideKafka = inColumns('kafka', 'Kafka')
 const besideMosquitto = inColumns('mqtt', 'Mosquitto 2.0.20')
 const besideRabbitmq = inColumns('amqp', 'RabbitMQ 4.2.5')
 
 const BROKER_CPU = 'broker CPU us/msg'
+const IN_FLIGHT = '200 in flight, no sync'
+const SYNCED = 'one at a time, synced'
 
 export const summaryTables: readonly SummaryTable[] = [
   {
@@ -65,9 +68,13 @@ export const summaryTables: readonly SummaryTable[] = [
         'Java client, send to receive at 1,000/s: p99 ms',
         byServer('single-messages', 'p99 ms', 'e2e-1k'),
       ),
+      headline(
+        'Java client, send to receive at 1,000/s: p99.9 ms',
+        byServer('single-messages', 'p99.9 ms', 'e2e-1k'),
+      ),
       headline('gRPC: sends/s', byServer('grpc', 'msgs/s', 'send')),
-      headline('gRPC: CPU us/send', byServer('grpc', 'CPU us/msg', 'send')),
-      headline('gRPC: p99 of a send, ms', byServer('grpc', 'p99 ms', 'send')),
+      detail('gRPC: CPU us/send', byServer('grpc', 'CPU us/msg', 'send')),
+      detail('gRPC: p99 of a send, ms', byServer('grpc', 'p99 ms', 'send')),
       detail('gRPC: receives/s', byServer('grpc', 'msgs/s', 'receive')),
       detail('gRPC: p99 of a receive, ms', byServer('grpc', 'p99 ms', 'receive')),
     ],
@@ -75,17 +82,21 @@ export const summaryTables: readonly SummaryTable[] = [
   {
     head: ["Kafka's Java client", 'TernMQ', 'Kafka 4.3.1'],
     rows: [
-      detail('start until the first record is stored, ms', besideKafka('first stored record, ms')),
-      detail('memory at full load, MiB', besideKafka('RSS at full load, MiB')),
+      headline('start until the first record is stored, ms', besideKafka('first stored record, ms')),
+      headline('memory at full load, MiB', besideKafka('RSS at full load, MiB')),
       headline(
         'produce 1 KiB, 16 partitions: CPU us/record',
         besideKafka('OMB 16 partitions, 1 KiB: produce, CPU us'),
       ),
       headline('produce JSON, lz4: CPU us/record', besideKafka('lz4: produce, CPU us')),
-      headline('JSON, lz4: bytes on disk/record', besideKafka('lz4: bytes on disk')),
-      headline('the same without the key index', besideKafka('lz4, no key index, 3 groups: bytes on disk')),
+      detail('JSON, lz4: bytes on disk/record', besideKafka('lz4: bytes on disk')),
+      detail('the same without the key index', besideKafka('lz4, no key index, 3 groups: bytes on disk')),
       headline('read a backlog of 1 KiB: CPU us/record', besideKafka('1 KiB: backlog, CPU us')),
       detail('read a backlog of lz4: CPU us/record', besideKafka('lz4: backlog, CPU us')),
+      headline(
+        'read a backlog of small lz4 batches, 1,000 partitions: CPU us/record',
+        besideKafka('lz4, 1,000 partitions: backlog, CPU us'),
+      ),
       detail('live consumer, lz4: CPU us/record', besideKafka('lz4: live, CPU us')),
       detail('the same with 1,000 partitions', besideKafka('lz4, 1,000 partitions: live, CPU us')),
     ],
@@ -97,7 +108,7 @@ export const summaryTables: readonly SummaryTable[] = [
       headline('classic queue: CPU us/message', besideRabbitmq('classic: CPU us/msg')),
       detail('quorum queue: CPU us/message', besideRabbitmq('quorum: CPU us/msg')),
       detail('memory per empty queue, KiB', besideRabbitmq('RSS per empty durable queue, KiB')),
-      detail(
+      headline(
         'memory for a backlog of 500,000, MiB',
         besideRabbitmq('RSS growth by a backlog of 500,000, MiB'),
       ),
@@ -106,12 +117,37 @@ export const summaryTables: readonly SummaryTable[] = [
   {
     head: ['MQTT', 'TernMQ', 'Mosquitto 2.0.20'],
     rows: [
-      detail('QoS 1 in bursts: CPU us/message', besideMosquitto('QoS 1: CPU us/delivery')),
-      detail(
+      headline('QoS 1 in bursts: CPU us/message', besideMosquitto('QoS 1: CPU us/delivery')),
+      headline(
         'QoS 1, one at a time: CPU us/message',
         besideMosquitto('QoS 1, single messages: CPU us/delivery'),
       ),
-      detail('memory per connection, KiB', besideMosquitto('RSS per subscribed connection, KiB')),
+      headline('memory of an idle broker, MiB', besideMosquitto('idle RSS, MiB')),
+      headline('memory per connection, KiB', besideMosquitto('RSS per subscribed connection, KiB')),
+    ],
+  },
+  {
+    head: ['JMS clients', 'TernMQ', 'ActiveMQ Classic 6.1.8'],
+    rows: [
+      headline(
+        'OpenWire, 200 in flight, no sync: messages/s',
+        besideActivemq(`OpenWire, ${IN_FLIGHT}: messages/s`),
+      ),
+      headline('the same: CPU us/message', besideActivemq(`OpenWire, ${IN_FLIGHT}: CPU us/message`)),
+      headline('the same: memory, MiB', besideActivemq(`OpenWire, ${IN_FLIGHT}: RSS, MiB`)),
+      headline(
+        'OpenWire, one at a time, synced: CPU us/message',
+        besideActivemq(`OpenWire, ${SYNCED}: CPU us/message`),
+      ),
+      detail(
+        'AMQP 1.0, 200 in flight, no sync: messages/s',
+        besideActivemq(`AMQP 1.0, ${IN_FLIGHT}: messages/s`),
+      ),
+      detail('the same: CPU us/message', besideActivemq(`AMQP 1.0, ${IN_FLIGHT}: CPU us/message`)),
+      detail(
+        'AMQP 1.0, one at a time, synced: CPU us/message',
+        besideActivemq(`AMQP 1.0, ${SYNCED}: CPU us/message`),
+      ),
     ],
   },
   {
