@@ -43,3 +43,27 @@ it('a default start listens on these ports only', async (t) => {
   assert.deepEqual(listenersOf(server.pid).sort(), expected.sort())
   await server.stop('SIGTERM')
 })
+
+it('--protocols opens the usual ports of each replica, unless a port is set', async (t) => {
+  if (spawnSync('unshare', [...OWN_NETWORK, 'true']).status !== 0)
+    return t.skip('requires a network namespace: Linux, unshare and iproute2')
+  const cwd = testFolder(t)
+  const flags = ['--protocols=all', '--replicas=3', '--mqtt-listen-port=2883', '--openwire-listen-port=-1']
+  const server = new ServerProcess(t, ['start', ...flags], {
+    cwd,
+    environment: { HOME: cwd },
+    prefix: ['unshare', ...OWN_NETWORK],
+  })
+  const ready = await server.logged('ready')
+  const expected = {
+    kafkaServers: [9092, 9093, 9094],
+    amqpAddresses: [5672, 5673, 5674],
+    amqpManagementAddresses: [15_672, 15_673, 15_674],
+    mqttAddresses: [2883, 2884, 2885],
+    stompAddresses: [61_613, 61_612, 61_611],
+  }
+  for (const [field, ports] of Object.entries(expected))
+    assert.equal(ready[field], ports.map((port) => `127.0.0.1:${port}`).join())
+  assert.equal(ready.openwireAddresses, undefined)
+  await server.stop('SIGTERM')
+})

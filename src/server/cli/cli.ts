@@ -103,6 +103,7 @@ function exitCodeOf(error: unknown): number {
 const EXAMPLES = `
 Examples:
   ternmq start                                    NameServer and broker
+  ternmq start --protocols all                    also the other protocols
   ternmq start --flush-disk-type SYNC_FLUSH       sync each message to disk
   ternmq start --shards auto                      one broker per core
   ternmq namesrv                                  only a NameServer

@@ -144,6 +144,12 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
           'add this empty machine to the cluster of -n. It runs no broker until it gets members',
         ).conflicts(['shards', 'replicas']),
       )
+      .addOption(
+        new Option(
+          '--temporary',
+          'for test suites: use free ports and a temporary store, print the addresses as one line of JSON, and end with the parent process',
+        ).conflicts(['join', 'printConfig', 'printMainConfig']),
+      )
   command.argument(
     name === 'start' ? '[setting...]' : '[verb...]',
     name === 'start'
@@ -161,6 +167,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
         flags: { ...settingsIn(words, notes), ...flagsOf(options) },
         file: typeof options.configFile === 'string' ? options.configFile : undefined,
         isInsecureOpen: options.insecureOpen === true,
+        isTemporary: options.temporary === true,
         environment: process.env,
       },
       {

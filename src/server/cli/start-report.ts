@@ -10,6 +10,8 @@ interface Parts {
   readonly log: Logger
   readonly output: LogOutput
   readonly isReady: () => Promise<boolean>
+  /** Called once, when clients can use the servers. */
+  readonly onReady?: ((started: Started) => void) | undefined
 }
 
 /** Prints what has been started. Scripts wait for `ready`, so a broker that registers later prints it again then. */
@@ -23,7 +25,8 @@ export function reportStart(started: Started, parts: Parts): void {
 }
 
 /** A banner for people, or a line of the log for programs. */
-function print(started: Started, { log, output }: Parts): void {
+function print(started: Started, { log, onReady, output }: Parts): void {
+  if (started.registrationProblem === undefined) onReady?.(started)
   if (output.isText) {
     output.print(startupBanner(started))
     return

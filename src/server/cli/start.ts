@@ -48,6 +48,7 @@ import { startFailureText } from './start-failure.ts'
 import { endpointsOf, reportStart } from './start-report.ts'
 import type { StartedPort } from './startup-banner.ts'
 import { answerSupervisor, problemOf, tellSupervisor } from './supervised.ts'
+import { beginTemporaryRun, printAddresses } from './temporary-run.ts'
 
 /** After the store was lost, time to send responses that refuse messages. */
 const REFUSALS_MS = 100
@@ -76,11 +77,14 @@ interface Running {
  * @param parts `notes`: warnings about the command line
  */
 export async function start(
-  line: CommandLine,
+  given: CommandLine,
   parts: Parts & { printed: Printed; notes: readonly string[] },
 ): Promise<void> {
-  // with --print-config, standard output contains only the properties file
-  const streams = new ServerStreams(new RealClock(), parts.printed !== undefined)
+  // with --print-config, standard output contains only the properties file, and with --temporary only the addresses
+  const streams = new ServerStreams(
+    new RealClock(),
+    parts.printed !== undefined || given.isTemporary === true,
+  )
   const running: Running = {}
   process.on('SIGHUP', () => hangUp(running, streams))
   for (const note of parts.notes) streams.printError(note)
@@ -95,6 +99,7 @@ export async function start(
   try {
     // other users of this machine may not read the store
     process.umask(0o077)
+    const line = given.isTemporary ? beginTemporaryRun(given, (reason) => end(running, reason)) : given
     const host = realHost(log)
     const machine = { hostName: hostname(), isForNewStores: !parts.hasNamesrv }
     // a single broker that has become the first shard stays in this process
@@ -131,13 +136,18 @@ export async function start(
 }
 
 /** Handles SIGHUP. */
-function hangUp({ machine, servers, stop }: Running, { terminal }: ServerStreams): void {
+function hangUp(running: Running, { terminal }: ServerStreams): void {
+  const { machine, servers } = running
   const canReload = servers?.system.canReload === true
   const isSupervised = process.send !== undefined
   if (!stopsAtHangUp({ platform: process.platform, isSupervised, terminal, canReload })) {
     servers?.system.reload()
     machine?.supervisor.reload()
-  } else if (stop) stop.begin('SIGHUP')
+  } else end(running, 'SIGHUP')
+}
+
+function end({ stop }: Running, reason: string): void {
+  if (stop) stop.begin(reason)
   // nothing is open yet
   else process.exit(0)
 }
@@ -188,7 +198,7 @@ async function startParts(all: Starting): Promise<void> {
   running.stop.listen()
   // a supervisor stops its brokers itself
   if (process.send) answerSupervisor(servers)
-  else recordServer(all)
+  else if (!all.line.isTemporary) recordServer(all)
   const hasHttp = (parts.hasNamesrv && parts.hasBroker) || sources.get('httpPort') !== 'default'
   if (hasHttp) running.http = await serveHttp(all, servers)
   if (hasBroker)
@@ -283,7 +293,7 @@ function handshakesOf({ clock, log }: Host, servers: ProcessServers): TlsHandsha
 
 /** Tells the user or the supervisor what has been started. */
 async function announceStart(
-  { config: { protocols, values }, host, log, output, running }: Starting,
+  { config: { protocols, values }, host, line, log, output, running }: Starting,
   system: System,
 ): Promise<void> {
   const { machine } = running
@@ -304,7 +314,8 @@ async function announceStart(
   else {
     const isReady = async (): Promise<boolean> =>
       (problemOf(system) ?? (await machine?.problem())) === undefined
-    reportStart(started, { clock: host.clock, log, output, isReady })
+    const onReady = line.isTemporary ? printAddresses : undefined
+    reportStart(started, { clock: host.clock, log, output, isReady, onReady })
   }
   const addresses = Object.fromEntries(ports.map((port) => [port.protocol.name, port.addresses]))
   await tellSupervisor({ addresses })

@@ -1,10 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import type { Settings, TrialServer } from '../../admin/capacity/trial-brokers.ts'
 import { MqError } from '../../base/errors.ts'
 import type { TrialFolder } from '../../base/host/real/trial-folder.ts'
+import { isSettingVariable } from '../config/client-variables.ts'
 import { flagName } from '../config/config.ts'
 import type { SettingName } from '../config/settings.ts'
+import { ownArguments } from '../own-command.ts'
 import { BROKER_QUESTION, type BrokerStarted, type BrokerState } from '../system/supervisor-messages.ts'
 
 /** How much of the end of its standard error explains why a process has ended. */
@@ -22,9 +23,8 @@ export class TrialProcess implements TrialServer {
       ([name, value]) => `--${flagName(name as SettingName)}=${value}`,
     )
     // drop the variables that configure a real broker, such as the folder of its log
-    const variables = Object.entries(process.env).filter(([name]) => !/^(TERNMQ_|NAMESRV_ADDR$)/i.test(name))
-    const main = fileURLToPath(new URL('main.js', import.meta.url))
-    this.#child = spawn(process.execPath, [main, command, ...flags], {
+    const variables = Object.entries(process.env).filter(([name]) => !isSettingVariable(name))
+    this.#child = spawn(process.execPath, [...ownArguments(), command, ...flags], {
       cwd: folder.path,
       env: Object.fromEntries(variables),
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],

@@ -10,4 +10,10 @@ export const clientVariables = {
   sourceSecretKey: 'TERNMQ_SOURCE_SECRET_KEY',
   sourceTls: 'TERNMQ_SOURCE_TLS',
   runDir: 'TERNMQ_RUN_DIR',
+  cacheDir: 'TERNMQ_CACHE_DIR',
 } as const
+
+/** Whether a variable of this name can configure a server. */
+export function isSettingVariable(name: string): boolean {
+  return /^(TERNMQ_|NAMESRV_ADDR$)/i.test(name) && !Object.values<string>(clientVariables).includes(name)
+}

@@ -11,6 +11,7 @@ import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { checkPorts, portDefaultsOf } from './ports.ts'
+import { ALL_PROTOCOLS } from './protocol-choice.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import { SETTINGS_FILE } from './server-files.ts'
 import { type Config, isSettingName, settingsWith } from './settings.ts'
@@ -29,6 +30,8 @@ export interface CommandLine {
   /** Keys of that file that count as not given. Default: none. */
   readonly leftOut?: readonly string[]
   readonly isInsecureOpen: boolean
+  /** For `--temporary`: all protocols at free ports by default, and the log on standard error. Default: false. */
+  readonly isTemporary?: boolean
   readonly environment: Readonly<Record<string, string | undefined>>
   /** The host name for a broker without a name. Default: the default of `brokerName`. */
   readonly machine?: MachineName | undefined
@@ -48,6 +51,8 @@ interface GivenRole {
 
 const NO_ROLE: GivenRole = { identity: {}, role: undefined }
 
+const TEMPORARY_DEFAULTS = { protocols: ALL_PROTOCOLS, namesrvPort: '0', listenPort: '0', httpPort: '0' }
+
 const NO_FILE: SettingsFile = { texts: {}, backslashes: {}, empty: [], places: {} }
 
 /**
@@ -59,7 +64,12 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const isWindows = (line.platform ?? process.platform) === 'win32'
   const { texts, ...written } = await fileOf(line)
   const kept = Object.entries(texts).filter(([name]) => !line.leftOut?.includes(name))
-  const file = { ...Object.fromEntries(kept), ...formerNullFolders(disk, written.empty) }
+  const { isTemporary = false } = line
+  const file: SettingsFile['texts'] = {
+    ...(isTemporary && TEMPORARY_DEFAULTS),
+    ...Object.fromEntries(kept),
+    ...formerNullFolders(disk, written.empty),
+  }
   const protocols = [...builtIn, ...(line.moreProtocols ?? [])]
   const table = settingsWith(protocols)
   const given: GivenSettings = {
@@ -84,7 +94,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const isSet = (name: string): boolean => isSettingName(name, table) && sources.get(name) !== 'default'
   checkBindAddress(config, line.isInsecureOpen)
   // in place, because each copy of so many settings slows the start
-  checkPorts(protocols, Object.assign(config, portDefaultsOf(protocols, config, isSet)), isSet)
+  checkPorts(protocols, Object.assign(config, portDefaultsOf(protocols, config, isSet, isTemporary)), isSet)
   checkMetricsTarget(config)
   checkTierSettings(config)
   warnOfOpenProxyRange(config, host.log)

@@ -8,6 +8,7 @@ import {
   type Protocol,
 } from '../../gateways/contract/protocol.ts'
 import { protocols } from '../protocols.ts'
+import { isChosen } from './protocol-choice.ts'
 import type { Config } from './settings.ts'
 
 type IsSet = (name: string) => boolean
@@ -17,14 +18,26 @@ export const otherListeners: readonly ListenerSpec[] = protocols
   .filter((protocol) => !hasMainPort(protocol))
   .map(({ listener }) => listener)
 
-/** A port that is open by default is required if it is set. Otherwise, it is any free port if listenPort is. */
-export function portDefaultsOf(list: readonly Protocol[], { listenPort }: Config, isSet: IsSet): object {
+/**
+ * Returns the ports that follow from other settings. A chosen protocol has its usual port. A port that is open by
+ * default is required if it is set. Both kinds are any free port if listenPort is, or if `areFree`.
+ */
+export function portDefaultsOf(
+  list: readonly Protocol[],
+  config: Config,
+  isSet: IsSet,
+  areFree: boolean,
+): object {
   const defaults: Record<string, number | string> = {}
-  for (const { listener } of list) {
-    const { modeSetting, portSetting } = listener
-    if (modeSetting === undefined) continue
-    if (!isSet(portSetting) && listenPort === 0) defaults[portSetting] = 0
-    if (isSet(portSetting) && !isSet(modeSetting)) defaults[modeSetting] = 'required'
+  const isAnyPort = areFree || config.listenPort === 0
+  for (const protocol of list) {
+    const { modeSetting, portSetting, usual } = protocol.listener
+    if (isSet(portSetting)) {
+      if (modeSetting !== undefined && !isSet(modeSetting)) defaults[modeSetting] = 'required'
+    } else if (modeSetting !== undefined) {
+      if (isAnyPort) defaults[portSetting] = 0
+    } else if (usual && isChosen(protocol, config.protocols))
+      defaults[portSetting] = isAnyPort ? 0 : usual.port
   }
   return defaults
 }

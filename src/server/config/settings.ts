@@ -21,6 +21,7 @@ import { messageRequestModes } from '../../protocol/body/message-request-mode.ts
 import { addressRanges, securitySettings } from '../../security/security-settings.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
 import { protocols } from '../protocols.ts'
+import { protocolChoice } from './protocol-choice.ts'
 import { tierSettings } from './tier-settings.ts'
 
 const MIB = 1024 * 1024
@@ -89,6 +90,7 @@ export const settings = {
     'address to listen on. Addresses other than loopback require authentication or --insecure-open',
     address,
   ),
+  protocols: protocolChoice(protocols),
   ...protocolSettings((name) => listenerNames.includes(name)),
   brokerIP1: text(
     '',
@@ -626,6 +628,7 @@ export const mainSettings: ReadonlySet<SettingName> = new Set([
   'brokerClusterName',
   'brokerName',
   'bindAddress',
+  'protocols',
   ...listenerNames.filter((each) => isSettingName(each)),
   'brokerIP1',
   'namesrvPort',

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { flagName } from '../config/config.ts'
 import type { CommandLine } from '../config/load-config.ts'
 import type { SettingName } from '../config/settings.ts'
+import { ownArguments } from '../own-command.ts'
 import {
   BROKER_QUESTION,
   type BrokerMessage,
@@ -110,8 +110,8 @@ export class BrokerProcess {
 
   /** @returns see `failure` */
   #spawn(): Promise<string> {
-    const child = spawn(process.execPath, [...process.execArgv, ...this.#argv()], {
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    const child = spawn(process.execPath, [...ownArguments(process.execArgv), ...this.#argv()], {
+      stdio: ['ignore', this.#parts.line.isTemporary ? process.stderr.fd : 'inherit', 'inherit', 'ipc'],
       env: { ...process.env, ...this.#parts.variables() },
     })
     this.#child = child
@@ -172,7 +172,6 @@ export class BrokerProcess {
     const { file, flags, isInsecureOpen } = this.#parts.line
     const own = { ...flags, ...this.plan.settings }
     return [
-      fileURLToPath(new URL('main.js', import.meta.url)),
       'broker',
       ...(file === undefined ? [] : ['-c', file]),
       ...(isInsecureOpen ? ['--insecure-open'] : []),
