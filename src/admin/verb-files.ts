@@ -6,7 +6,7 @@ export const nouns: Readonly<Record<string, string>> = {
   group: 'create, change and delete consumer groups, and show their lag',
   message: 'send, find, browse and export messages',
   offset: 'show, reset and copy the committed offsets of groups',
-  client: 'list connected producers and consumers',
+  client: 'list connected producers and consumers, and close connections',
   broker: 'manage running brokers: list, settings, statistics',
   cluster: 'list clusters and their problems, and measure, watch and upgrade them',
   namesrv: 'manage running NameServers: settings, keys, write permissions',
@@ -63,6 +63,10 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/static-topic-verbs.ts')).staticTopicVerbs,
   },
   {
+    words: ['topic'],
+    load: async () => (await import('./verbs/purge-verb.ts')).purgeVerbs,
+  },
+  {
     words: ['group'],
     load: async () => (await import('./verbs/group-verbs.ts')).groupVerbs,
   },
@@ -77,6 +81,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['message'],
     load: async () => (await import('./verbs/browse-verbs.ts')).browseVerbs,
+  },
+  {
+    words: ['message'],
+    load: async () => (await import('./verbs/one-message-verbs.ts')).oneMessageVerbs,
   },
   {
     words: ['audit'],
@@ -145,6 +153,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['topic', 'group', 'client', 'broker', 'cluster'],
     load: async () => (await import('./verbs/report-verbs.ts')).reportVerbs,
+  },
+  {
+    words: ['client'],
+    load: async () => (await import('./verbs/close-verb.ts')).closeVerbs,
   },
   {
     words: ['namesrv'],

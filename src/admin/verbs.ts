@@ -10,6 +10,7 @@ import { bindingVerbs } from './verbs/binding-verbs.ts'
 import { brokerVerbs } from './verbs/broker-verbs.ts'
 import { browseVerbs } from './verbs/browse-verbs.ts'
 import { checkVerbs } from './verbs/check-verbs.ts'
+import { closeVerbs } from './verbs/close-verb.ts'
 import { clusterFileVerbs } from './verbs/cluster-file-verbs.ts'
 import { clusterVerbs } from './verbs/cluster-verbs.ts'
 import { coldReadVerbs } from './verbs/cold-read-verbs.ts'
@@ -30,8 +31,10 @@ import { messageVerbs } from './verbs/message-verbs.ts'
 import { mqttVerbs } from './verbs/mqtt-verbs.ts'
 import { namesrvVerbs } from './verbs/namesrv-verbs.ts'
 import { offsetVerbs } from './verbs/offset-verbs.ts'
+import { oneMessageVerbs } from './verbs/one-message-verbs.ts'
 import { operationVerbs } from './verbs/operation-verbs.ts'
 import { pendingVerbs } from './verbs/pending-verbs.ts'
+import { purgeVerbs } from './verbs/purge-verb.ts'
 import { queueVerbs } from './verbs/queue-verbs.ts'
 import { replicationVerbs } from './verbs/replication-verb.ts'
 import { reportVerbs } from './verbs/report-verbs.ts'
@@ -56,10 +59,12 @@ import { watchVerbs } from './verbs/watch-verbs.ts'
 export const verbs: readonly Verb[] = [
   ...topicVerbs,
   ...staticTopicVerbs,
+  ...purgeVerbs,
   ...groupVerbs,
   ...groupStateVerbs,
   ...messageVerbs,
   ...browseVerbs,
+  ...oneMessageVerbs,
   ...auditVerbs,
   ...offsetVerbs,
   ...brokerVerbs,
@@ -77,6 +82,7 @@ export const verbs: readonly Verb[] = [
   ...operationVerbs,
   ...topologyVerbs,
   ...reportVerbs,
+  ...closeVerbs,
   ...namesrvVerbs,
   ...traceVerbs,
   ...aclVerbs,

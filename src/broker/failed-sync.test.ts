@@ -4,8 +4,8 @@ import { errnoOf, MqError } from '../base/errors.ts'
 import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { DEDUP_KEY } from '../protocol/message/message-properties.ts'
 import type { FlushDiskType } from '../store/store-settings.ts'
-import { DEDUP_KEY } from './dedup/dedup-scope.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from './test-kit/broker-fixture.ts'
 
 const MESSAGE_COUNT = 10

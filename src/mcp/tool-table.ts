@@ -156,6 +156,15 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'topic perm': { about: 'Allows or forbids all clients to read or write a topic.' },
   'topic delete': { about: 'Deletes a topic with all its messages. This cannot be undone.' },
   'message send': { about: 'Sends one message. All groups of the topic get it.', onlyAdds: true },
+  'message skip': {
+    about: 'Moves a group past the one message at which it is stuck. offset_undo reverses it.',
+  },
+  'message resend': {
+    about: 'Adds a copy of a message to its queue. All groups of the topic get it again.',
+    onlyAdds: true,
+  },
+  'topic purge': { about: 'Deletes all messages of a topic, and keeps the topic. This cannot be undone.' },
+  'client close': { about: 'Closes the connection of one client. Most clients reconnect.' },
   'transaction resume': { about: 'Lets the broker check a parked transaction again.', onlyAdds: true },
   'vhost create': { about: 'Creates a virtual host, or changes its settings.' },
   'vhost delete': { about: 'Deletes a virtual host with all its queues. This cannot be undone.' },

@@ -40,6 +40,8 @@ export class ConnectionBudget {
   readonly buffers: Buffers
   /** For output. */
   readonly pool: BufferPool
+  /** The open connections of each server that has some. */
+  readonly served = new Set<ReadonlyMap<number, { readonly address: string; destroy(): void }>>()
   readonly #caps: ConnectionCaps
   readonly #clock: Clock
   readonly #byAddress = new Map<string, number>()
@@ -83,6 +85,15 @@ export class ConnectionBudget {
   /** Returns an id for a connection. It is unique in the process, for all protocols. */
   nextId(): number {
     return ++this.#lastId
+  }
+
+  /** Closes the connections from `host:port`, whatever their protocol is. @returns their number */
+  closeFrom(address: string): number {
+    const found = [...this.served].flatMap((each) =>
+      [...each.values()].filter((peer) => peer.address === address),
+    )
+    for (const peer of found) peer.destroy()
+    return found.length
   }
 
   /** Called when an accepted connection is closed. */

@@ -126,11 +126,12 @@ export class ConnectionServer<Served extends PeerConnection> {
       this.#budget.release(host)
       const closed = this.connections.get(id)
       this.connections.delete(id)
+      if (this.connections.size === 0) this.#budget.served.delete(this.connections)
       if (closed) this.#budget.time.run(() => this.#options.onClosed?.(closed))
     }
     const { budget, clock, limits, log, pool, turn } = this.#parts
     const served = this.#options.serve({ budget, clock, limits, log, pool, turn, id, connection, onClosed })
-    if (!served.isClosed) this.connections.set(id, served)
+    if (!served.isClosed) this.#budget.served.add(this.connections.set(id, served))
     connection.onRelayStop?.(() => void this.#finish([served]))
   }
 

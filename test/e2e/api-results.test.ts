@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { createConnection } from 'node:net'
 import { it, type TestContext } from 'node:test'
 import { connect } from 'amqplib'
 import { connectAsync } from 'mqtt'
@@ -265,6 +267,10 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
   await t.test('of changes', async () => {
     await change('group create', { group: 'audit' })
     await change('offset clone', { from: group, to: 'audit', topic })
+    const [next] = (await call('group queues', { group: 'audit' })).rows?.filter(({ lag }) => lag) ?? []
+    const place = { topic, queue: next?.queue, offset: next?.committed }
+    await change('message resend', place)
+    await change('message skip', { group: 'audit', ...place })
     await change('offset skip', { group: 'audit', topic })
     await change('offset undo', { id: (await first('offset changes')).id })
     await change('group rescue', { group: 'audit', topic, queues: 1 })
@@ -275,6 +281,9 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await change('broker set', { name: 'fileReservedTime', value: 24 })
     await change('acl revoke', { subject: 'User:shop' })
     await change('acl delete-user', { username: 'shop' })
+    const socket = createConnection(system.brokerAddress.port, '127.0.0.1').resume()
+    await once(socket, 'connect')
+    await change('client close', { address: `127.0.0.1:${socket.localPort}` })
     await change('session disconnect', { session })
     await change('session delete', { session })
     await change('retained delete', { topicFilter: topicName })
@@ -284,6 +293,7 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await change('queue delete', { queue })
     await change('vhost delete', { vhost: 'other' })
     await change('group delete', { group })
+    await change('topic purge', { topic })
     await change('topic delete', { topic })
   })
 

@@ -25,6 +25,7 @@ import { groupOfTopic, isRetryTopic } from '#ternmq/protocol/model/names.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { responseCodeOf } from '#ternmq/remoting/response-code-of.ts'
 import { testHost } from '#ternmq/store/test-kit/test-store.ts'
+import { ConnectionBudget } from '#ternmq/transport/connection-budget.ts'
 import { type FrameVector, frameVectors } from './vectors.ts'
 
 /** Start time of the capture. Queries by time contain times of that day. */
@@ -232,7 +233,7 @@ export class AdminReplay {
     return {
       ...topicHandlers(broker, anySenders(broker)),
       ...groupHandlers(broker, anySenders(broker)),
-      ...connectionHandlers(broker, calls),
+      ...connectionHandlers(broker, calls, new ConnectionBudget(broker.host.clock)),
       ...consumeProgressHandlers(broker, calls, anySenders(broker)),
       ...brokerInfoHandlers(broker, { conflict: undefined, waitsFor: undefined }),
       ...messageHandlers(broker, anySenders(broker)),

@@ -37,7 +37,7 @@ const show = verb('offset', 'show', {
   },
 })
 
-const reset = verb('offset', 'reset', {
+export const resetVerb: Verb = verb('offset', 'reset', {
   about: 'move a group to a time, to the beginning or end of a topic, or one queue to an offset',
   empty: 'No queue matches. Nothing was changed.',
   options: {
@@ -202,7 +202,7 @@ const undo = verb('offset', 'undo', {
   },
 })
 
-export const offsetVerbs: readonly Verb[] = [show, reset, skip, clone, changes, undo]
+export const offsetVerbs: readonly Verb[] = [show, resetVerb, skip, clone, changes, undo]
 
 type Table = Output & { kind: 'table' }
 

@@ -119,6 +119,30 @@ export class TopicAdmin {
   }
 
   /**
+   * Deletes the stored messages of a topic for all readers.
+   * @returns the number of their offsets
+   * @throws MqError topicNotExist, invalidParameter
+   */
+  *purging(name: string): Steps<number> {
+    const { store, topicRetention, topics, views } = this.#broker
+    const topic = topics.require(name)
+    if (topic.isSystem) throw new MqError('invalidParameter', `system topic ${name} cannot be emptied`)
+    const existing = store.queues.finderOf(name)
+    const ends = new Map<number, number>()
+    let count = 0
+    for (let queueId = 0; queueId < Math.max(topic.readQueueNums, topic.config.writeQueueNums); queueId++) {
+      const queue = topic.isDeleted ? undefined : existing(queueId)
+      if (queue) {
+        ends.set(queueId, queue.maxOffset)
+        count += Math.max(queue.maxOffset - views.of(queue, 'topic').start, 0)
+      }
+      yield
+    }
+    if (!topic.isDeleted) topicRetention.deleteRecords(name, ends)
+    return count
+  }
+
+  /**
    * Deletes the queues of topics that no longer exist, except system topics. Does nothing at a
    * slave: it can have messages of a topic before the topic itself, and copies deletions anyway.
    * @returns names of these topics

@@ -1,14 +1,8 @@
-import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { DEDUP_KEY, PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { isDlqTopic, isRetryTopic, isSystemTopic } from '../../protocol/model/names.ts'
-
-/**
- * Property with the deduplication key. A producer sets the same value when it sends a message
- * again.
- */
-export const DEDUP_KEY = 'TERN_DEDUP_KEY'
 
 const properties = new PropertyScan()
 

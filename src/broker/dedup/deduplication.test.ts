@@ -3,13 +3,13 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import { TEST_START_MS, testHost } from '../../store/test-kit/test-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
-import { DEDUP_KEY } from './dedup-scope.ts'
 
 const WINDOW_MS = 60_000
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { DEDUP_KEY } from '../dedup/dedup-scope.ts'
+import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
 import { StateLog } from '../metadata/state-log.ts'
 import { TestPops } from '../test-kit/test-pops.ts'
 import { TestProducers } from '../test-kit/test-producers.ts'

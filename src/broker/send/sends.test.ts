@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { DEDUP_KEY } from '../dedup/dedup-scope.ts'
+import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 import type { BatchResult } from './batch-waiters.ts'
 

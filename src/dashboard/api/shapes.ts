@@ -49,6 +49,7 @@ const display: Schema = {
 }
 
 const messageShapes = {
+  ResentMessage: objectOf({ display, ...plain(text, 'topic', 'broker', 'id'), queue: count() }),
   Message: objectOf({
     display,
     ...plain(text, 'topic', 'tag'),
@@ -160,6 +161,7 @@ const storage = {
 
 const topicShapes = {
   ChangedTopic: objectOf({ display, topic: text(), ...changedBrokers, notes, pending: dropped }),
+  PurgedTopic: objectOf({ messages: count('deleted offsets, also those of compacted records') }),
   ChangedPerm: objectOf({ broker: text(), before: perm, now: perm }),
   TopicName: objectOf({ display, topic: text(), groups: text('names, separated by spaces'), ...storage }),
   TopicSummary: objectOf({
@@ -278,6 +280,7 @@ const groupShapes = {
     messages: count('consumed again if positive, skipped if negative. Unknown without a previous offset'),
     undoId: count('the id for offset undo'),
   }),
+  ClosedConnection: objectOf({ address: text() }),
   ClonedOffsets: objectOf({ display, from: text('a group'), to: text('a group'), topic: text() }),
   OffsetChange: objectOf({
     display,

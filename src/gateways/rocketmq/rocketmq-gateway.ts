@@ -163,7 +163,7 @@ export class RocketmqGateway implements Gateway {
     if (!this.#memberPort) void this.#server.close()
   }
 
-  #addHandlers({ config, extendedFacts }: RocketmqGatewayParts): void {
+  #addHandlers({ budget, config, extendedFacts }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const { senders } = dispatcher
     const broker = this.#broker
@@ -195,7 +195,7 @@ export class RocketmqGateway implements Gateway {
       peerHandlers(calls),
       topicHandlers(broker, senders),
       groupHandlers(broker, senders),
-      connectionHandlers(broker, this.channels),
+      connectionHandlers(broker, this.channels, budget),
       consumeProgressHandlers(broker, this.channels, senders),
       reportHandlers(broker, senders),
       brokerInfoHandlers(broker, registration.claim, () => registration.groupBefore, extendedFacts),

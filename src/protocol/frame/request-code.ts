@@ -220,6 +220,8 @@ export const RequestCode = {
   TERN_GET_RECORD_KIND: 31_055,
   TERN_COUNT_PENDING: 31_056,
   TERN_SKIP_RETRIES: 31_057,
+  TERN_PURGE_TOPIC: 31_058,
+  TERN_CLOSE_CONNECTION: 31_059,
   TERN_BEGIN_IMPORT: 31_080,
   TERN_GET_IMPORT_PROGRESS: 31_081,
   TERN_IMPORT_MESSAGES: 31_082,
@@ -318,6 +320,9 @@ export function requestCodeName(code: number): RequestCodeName | undefined {
  * extension.
  */
 export const DELETED_COUNT = 'deletedCount'
+
+/** In the response to TERN_CLOSE_CONNECTION. */
+export const CLOSED_COUNT = 'closedCount'
 
 /**
  * Header field of GET_ALL_SUBSCRIPTIONGROUP_CONFIG that asks for one group only. A TernMQ

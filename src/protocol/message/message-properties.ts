@@ -72,6 +72,9 @@ export const PropertyName = {
   TERN_RETRY_DETACHED: 'TERN_RETRY_DETACHED',
 } as const
 
+/** A producer sets the same value when it sends a message again. It is not reserved, unlike the names above. */
+export const DEDUP_KEY = 'TERN_DEDUP_KEY'
+
 /** Priority of a message. It is not in `PropertyName`, because programs set it as a property of their own. */
 export const PRIORITY_PROPERTY = '_SYS_MSG_PRIORITY_'
 

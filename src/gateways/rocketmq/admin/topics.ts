@@ -39,6 +39,7 @@ export const topicRequests = {
   TERN_CHECK_TOPIC_LIST: asQuery({ ofBody: topicListAccesses }, { atSlave: 'change' }),
   UPDATE_AND_CREATE_STATIC_TOPIC: asChange(onTopic('topic', 'Create')),
   DELETE_TOPIC_IN_BROKER: asLocalChange(onTopic('topic', 'Delete')),
+  TERN_PURGE_TOPIC: asChange(onTopic('topic', 'Delete')),
   GET_TOPIC_CONFIG: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
   TERN_GET_PARTITIONS: asQuery(onTopic('topic', 'Get', 'Pub', 'Sub'), { audit: 'lookups' }),
   GET_TOPIC_STATS_INFO: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
@@ -82,6 +83,9 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
       const scope = scopeOf(request) ?? (request.language === CLIENT_LANGUAGE ? 'broker' : undefined)
       return changeResponse(broker, admin.delete(request.text('topic'), scope))
     },
+    [RequestCode.TERN_PURGE_TOPIC]: inSteps(broker, function* (request) {
+      return { extFields: { [DELETED_COUNT]: String(yield* admin.purging(request.text('topic'))) } }
+    }),
     ...tableHandler(broker, senders),
     [RequestCode.GET_TOPIC_CONFIG]: (request) => configResponse(broker, request),
     [RequestCode.TERN_GET_PARTITIONS]: (request) => {

@@ -14,6 +14,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { decodeMessage } from '../../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../../protocol/message/message-id.ts'
+import { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { ask, bodyOf } from '../test-kit/test-request.ts'
 import { type ClientCalls, connectionHandlers } from './connections.ts'
 
@@ -53,7 +54,11 @@ function setUp(t: TestContext): { test: BrokerFixture; clients: FakeClients; fam
   const test = BrokerFixture.open()
   t.after(() => test.close())
   const clients = new FakeClients()
-  return { test, clients, family: connectionHandlers(test.broker, clients) }
+  return {
+    test,
+    clients,
+    family: connectionHandlers(test.broker, clients, new ConnectionBudget(test.broker.host.clock)),
+  }
 }
 
 function running(family: HandlerFamily, fields: Readonly<Record<string, string>>): Promise<Response> {

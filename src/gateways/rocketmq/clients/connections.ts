@@ -25,11 +25,12 @@ import { encodeTopicList } from '../../../protocol/body/topic-list.ts'
 import { languageName } from '../../../protocol/frame/language.ts'
 import type { RemotingCommand } from '../../../protocol/frame/remoting-command.ts'
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { CLOSED_COUNT, RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { parseOffsetMessageId } from '../../../protocol/message/message-id.ts'
 import { WITH_LISTED } from '../../../protocol/model/listed-client.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
+import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { tableBody } from '../reply/whole-tables.ts'
 import type { ClientChannels } from './client-channels.ts'
 import { consumeResultOf, runningInfoOf } from './foreign-clients.ts'
@@ -54,6 +55,7 @@ export const connectionRequests = {
     both(onGroup('consumerGroup', 'Sub'), onRecord(offsetOfId, ...READS)),
     { readsRecord: offsetOfId },
   ),
+  TERN_CLOSE_CONNECTION: asLocalChange(onCluster('Update'), { atMember: 'own' }),
   INVOKE_BROKER_TO_GET_CONSUMER_STATUS: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
 } satisfies Declarations
 
@@ -61,10 +63,17 @@ export const connectionRequests = {
  * Requests for connected clients, and requests that only a client can answer
  * (docs/protocol/requests.md#clients and #administration).
  */
-export function connectionHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
+export function connectionHandlers(
+  broker: Broker,
+  calls: ClientCalls,
+  budget: ConnectionBudget,
+): HandlerFamily {
   const { clients, offsets, settings } = broker
   return {
     ...forwardHandlers(broker, calls),
+    [RequestCode.TERN_CLOSE_CONNECTION]: (request) => ({
+      extFields: { [CLOSED_COUNT]: String(budget.closeFrom(request.text('clientAddr'))) },
+    }),
     [RequestCode.GET_CONSUMER_CONNECTION_LIST]: async (request) => {
       const group = onlineGroup(broker, request.text('consumerGroup'))
       const { clock } = broker.host

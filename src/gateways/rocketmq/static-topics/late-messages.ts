@@ -1,11 +1,11 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Timer } from '../../../base/host.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { DEDUP_KEY } from '../../../broker/dedup/dedup-scope.ts'
 import type { LeftQueue } from '../../../broker/static-topics/left-queues.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
 import { copyFields, UNCONFIRMED_CODES } from '../../../protocol/message/message-copy.ts'
+import { DEDUP_KEY } from '../../../protocol/message/message-properties.ts'
 import type { RemoteBrokers } from './remote-brokers.ts'
 
 const INTERVAL_MS = 1000

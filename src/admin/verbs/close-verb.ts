@@ -1,0 +1,35 @@
+import { ClientError } from '../../client/client-error.ts'
+import { CLOSED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
+import { required } from '../option.ts'
+import { clientRows } from '../reports/client-list.ts'
+import { Survey } from '../reports/survey.ts'
+import { done, type Verb, verb } from '../verb.ts'
+
+const close = verb('client', 'close', {
+  about: 'close the connection of a client of any protocol',
+  options: { address: required('address', 'address of the client, as `client list` shows it') },
+  positional: ['address'],
+  needs: 'Only TernMQ 0.12.0 and later can close a connection.',
+  async question(context, { address }) {
+    const rows = (await clientRows(new Survey(context), {})).filter((row) => row.address === address)
+    const names = new Set(rows.map(({ client, protocol }) => `${client} (${protocol})`))
+    const whose =
+      names.size > 0 ? `Its client is ${[...names].join(', ')}.` : 'No listed client has this address.'
+    return `This closes the connection from ${address}. ${whose} Its unacknowledged messages are delivered again, and most clients reconnect.`
+  },
+  async run(context, { address }) {
+    const { cluster } = context
+    // the leader lists a client whose connection is at a follower
+    const { items, failure } = await listOfAll(context, await cluster.chosen({}), async (broker) => {
+      const fields = { clientAddr: address }
+      const { extFields } = await cluster.broker(broker.address, RequestCode.TERN_CLOSE_CONNECTION, fields)
+      return Number(extFields[CLOSED_COUNT]) > 0 ? [broker] : []
+    })
+    if (items.length > 0) return done(`Closed the connection from ${address}.`, { address })
+    const cause = failure ?? 'See ternmq client list'
+    throw new ClientError('notFound', `No broker has a connection from ${address}. ${cause}.`)
+  },
+})
+
+export const closeVerbs: readonly Verb[] = [close]
