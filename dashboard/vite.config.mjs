@@ -1,9 +1,14 @@
 // `npm run build` builds the page. `npx vite dashboard` serves its sources, with the API of a running `npm start`.
+import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vite'
 
 export default defineConfig({
   // a proxy may serve the page below a path
   base: './',
+  oxc: { jsx: { runtime: 'automatic', importSource: 'page', development: false } },
+  resolve: {
+    alias: { 'page/jsx-runtime': fileURLToPath(new URL('src/text/jsx-runtime.ts', import.meta.url)) },
+  },
   build: {
     outDir: '../dist/page',
     emptyOutDir: true,

@@ -11,6 +11,7 @@ import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
 import { clusterTasks } from './cluster-tasks.ts'
 import { firstStart } from './first-start.ts'
+import { incidentTasks } from './incident-tasks.ts'
 import { kafkaTasks } from './kafka-tasks.ts'
 import { mqttTasks } from './mqtt-tasks.ts'
 import { pictures } from './pictures.ts'
@@ -24,6 +25,7 @@ const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
     ...tasks,
     ...promises,
     ...firstStart,
+    ...incidentTasks,
     ...kafkaTasks,
     ...amqpTasks,
     ...mqttTasks,

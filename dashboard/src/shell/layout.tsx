@@ -7,6 +7,7 @@ import { ErrorNotice, Notice, Pill } from '../parts/notice.tsx'
 import { Page } from '../parts/page.tsx'
 import { timeZone } from '../text/format.ts'
 import { t } from '../text/language.ts'
+import { ClusterName } from './cluster-name.tsx'
 import { ErrorBoundary } from './error-boundary.tsx'
 import { GoTo } from './go-to.tsx'
 import { type Section, sections } from './pages.ts'
@@ -44,9 +45,12 @@ export function Layout({ session }: { readonly session: Session }): ReactNode {
             aria-expanded={isOpen}
           />
           <img src="favicon.svg" alt="" width={28} height={28} />
-          <Text fw={700} size="lg" mr="auto" style={{ whiteSpace: 'nowrap' }}>
-            TernMQ
-          </Text>
+          <Box mr="auto" miw={0}>
+            <Text fw={700} size="lg" lh={1.1} style={{ whiteSpace: 'nowrap' }}>
+              TernMQ
+            </Text>
+            <ClusterName />
+          </Box>
           <GoTo />
           <LanguageButton />
           <ColorButton />

@@ -39,7 +39,7 @@ export function AuditPage(): ReactNode {
     <Page title={t('Audit log')}>
       <SearchForm onSubmit={() => (values === search ? void query.refetch() : setSearch(values))}>
         <TextInput label={t('User')} {...text('user')} />
-        <TimeInput label={t('From')} {...choice('from')} />
+        <TimeInput label={t('From')} isStart {...choice('from')} />
         <TimeInput label={t('Until')} {...choice('to')} />
         <NativeSelect label={t('Type')} data={kinds()} {...text('kind')} />
         <TextInput label={t('Text')} {...text('grep')} />

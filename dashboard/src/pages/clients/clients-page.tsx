@@ -6,6 +6,7 @@ import { NameLink } from '../../parts/links.tsx'
 import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { t } from '../../text/language.ts'
+import { CloseButton } from './close-button.tsx'
 
 interface Client {
   readonly client: string
@@ -28,6 +29,7 @@ export function ClientsPage(): ReactNode {
             label={t('Clients')}
             empty={t('No clients are connected.')}
             rows={rows}
+            keyOf={({ client, group, kind }) => `${client} ${kind} ${group}`}
             searched={['client', 'kind', 'group', 'address', 'language', 'version', 'protocol']}
             columns={[
               { title: t('Client'), key: 'client', kind: 'long' },
@@ -51,6 +53,11 @@ export function ClientsPage(): ReactNode {
               },
               { title: t('Protocol'), key: 'protocol' },
               { title: t('Last heartbeat'), key: 'lastHeartbeatMs', kind: 'time' },
+              {
+                title: t('Actions'),
+                kind: 'actions',
+                cell: ({ address }) => (address ? <CloseButton address={address} /> : null),
+              },
             ]}
           />
         )}

@@ -53,7 +53,7 @@ export function Letters({ group }: { readonly group: string }): ReactNode {
   return (
     <>
       <SearchForm onSubmit={() => (values === search ? void query.refetch() : setSearch(values))}>
-        <TimeInput label={t('From')} {...choice('from')} />
+        <TimeInput label={t('From')} isStart {...choice('from')} />
         <TimeInput label={t('Until')} {...choice('to')} />
         <TextInput label={t('Key')} {...text('key')} />
       </SearchForm>

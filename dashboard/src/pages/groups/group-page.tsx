@@ -133,7 +133,8 @@ function Queues({ group }: { readonly group: string }): ReactNode {
         <DataTable
           label={t('Queues')}
           empty={t('The group has no offsets yet.')}
-          rows={rows.toSorted((one, other) => Number(isRetry(one)) - Number(isRetry(other)))}
+          rows={rows.toSorted(byUrgency)}
+          keyOf={({ broker, queue, topic }) => `${topic} ${broker} ${queue}`}
           searched={['topic', 'broker', 'member']}
           columns={[
             { title: t('Topic'), key: 'topic', cell: ({ topic }) => <NameLink page="topic" name={topic} /> },
@@ -150,6 +151,12 @@ function Queues({ group }: { readonly group: string }): ReactNode {
       )}
     </VerbPanel>
   )
+}
+
+/** The queue with the oldest unread message is first, and idle retry queues are last. */
+function byUrgency(one: QueueRow, other: QueueRow): number {
+  const waitOf = ({ lag, lagSeconds }: QueueRow): number => (lag ? (lagSeconds ?? 0) : -1)
+  return waitOf(other) - waitOf(one) || Number(isRetry(one)) - Number(isRetry(other))
 }
 
 function isRetry({ topic }: QueueRow): boolean {

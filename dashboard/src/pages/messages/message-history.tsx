@@ -10,6 +10,7 @@ import { Pill, type Tone } from '../../parts/notice.tsx'
 import { Panel, VerbPanel } from '../../parts/panel.tsx'
 import { numberText, timeText, withLocalTimes } from '../../text/format.ts'
 import { type Phrase, t, useLanguage } from '../../text/language.ts'
+import { SkipButton } from './message-actions.tsx'
 
 interface Explanation {
   readonly group: string
@@ -47,6 +48,7 @@ export function Consumption({ place }: { readonly place: MessagePlace }): ReactN
           empty={t('No group consumes this topic.')}
           rows={rows}
           pageSize={20}
+          keyOf={({ group }) => group}
           columns={[
             { title: t('Group'), key: 'group', cell: ({ group }) => <NameLink page="group" name={group} /> },
             {
@@ -56,6 +58,11 @@ export function Consumption({ place }: { readonly place: MessagePlace }): ReactN
                 states[state] ? <Pill tone={states[state][0]}>{t(states[state][1])}</Pill> : state,
             },
             { title: t('Reason'), kind: 'long', cell: (row) => <Reason explanation={row} /> },
+            {
+              title: t('Actions'),
+              kind: 'actions',
+              cell: ({ ahead, group }) => (ahead === 0 ? <SkipButton group={group} place={place} /> : null),
+            },
           ]}
         />
       )}

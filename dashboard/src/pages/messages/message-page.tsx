@@ -8,6 +8,7 @@ import { Panel, VerbPanel } from '../../parts/panel.tsx'
 import { useRoute } from '../../shell/route.ts'
 import { bytesText, timeText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { ResendButton } from './message-actions.tsx'
 import { MessageBody } from './message-body.tsx'
 import { Consumption, Trace } from './message-history.tsx'
 import { placeText } from './message-table.tsx'
@@ -18,7 +19,11 @@ export function MessagePage(): ReactNode {
   const query = useVerb<never, MessageRow>('message at', place, { refreshMs: false })
   const message = query.data?.record
   return (
-    <Page kind={t('Message')} title={`${topic} ${placeText(place)}`}>
+    <Page
+      kind={t('Message')}
+      title={`${topic} ${placeText(place)}`}
+      actions={message && !/^%(RETRY|DLQ)%/.test(topic) && <ResendButton place={place} />}
+    >
       <SimpleGrid cols={{ base: 1, lg: message ? 2 : 1 }}>
         <Stack>
           <VerbPanel title={t('Details')} query={query}>

@@ -111,7 +111,7 @@ function Search({ way, topic, topicInput }: SearchProps): ReactNode {
         {way === 'offset' && (
           <TextInput label={t('From offset')} type="number" min={0} {...fields.text('offset')} />
         )}
-        {optional.includes('from') && <TimeInput label={t('From')} {...fields.choice('from')} />}
+        {optional.includes('from') && <TimeInput label={t('From')} isStart {...fields.choice('from')} />}
         {optional.includes('to') && <TimeInput label={t('Until')} {...fields.choice('to')} />}
         {optional.includes('sql') && <FilterInputs fields={fields} />}
       </SearchForm>

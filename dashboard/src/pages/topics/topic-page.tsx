@@ -102,6 +102,16 @@ function Actions({
           <TopicForm topic={summary} />
         </ChangeButton>
       )}
+      <ChangeButton label={t('Purge')} title={t('Purge topic {topic}', { topic })}>
+        <ChangeForm verb="topic purge" input={{ topic }} confirm={topic} action={t('Purge')}>
+          <Notice tone="warning">
+            {t(
+              'This deletes the messages for all groups, and cannot be undone. Delayed messages and retries stay. Messages: {messages}.',
+              { messages: numberText(summary?.messages) },
+            )}
+          </Notice>
+        </ChangeForm>
+      </ChangeButton>
       <ChangeButton label={t('Delete')} title={t('Delete topic {topic}', { topic })}>
         <ChangeForm
           verb="topic delete"
