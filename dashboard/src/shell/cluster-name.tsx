@@ -3,8 +3,6 @@ import type { ReactNode } from 'react'
 import { useVerb } from '../api/queries.ts'
 
 const REFRESH_MS = 60_000
-/** What the header of a phone has room for. */
-const LENGTH_MAX = 32
 
 /** Tells production from staging. Nothing is shown to a user who may not list the clusters. */
 export function ClusterName(): ReactNode {
@@ -12,8 +10,8 @@ export function ClusterName(): ReactNode {
   const names = data?.rows?.map(({ cluster }) => cluster).join(', ')
   if (!names) return null
   return (
-    <Text size="xs" fw={600} lh={1.1} title={names}>
-      {names.length > LENGTH_MAX ? `${names.slice(0, LENGTH_MAX - 1)}…` : names}
+    <Text size="xs" fw={600} lh={1.1} lineClamp={2} title={names}>
+      {names}
     </Text>
   )
 }
