@@ -8,6 +8,7 @@ import type { Dialects } from './dialects/dialects.ts'
 import type { Spelling } from './dialects/spelling.ts'
 import type { InputOf, OptionTable } from './option.ts'
 import type { RabbitmqLinks } from './rabbitmq-links.ts'
+import type { BodySchemas } from './schemas/body-schemas.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
 
 /** A cell of a result. */
@@ -98,6 +99,8 @@ export interface VerbContext {
   readonly machine?: (() => Promise<Machine>) | undefined
   /** Only the command line has it. */
   readonly rabbitmq?: (() => Promise<RabbitmqLinks>) | undefined
+  /** Loads the schemas of bodies, if the operator has named any. */
+  readonly schemas?: (() => Promise<BodySchemas>) | undefined
   readonly clock: Clock
   /** The user who signs the requests, if there is one. */
   readonly user: string | undefined

@@ -12,6 +12,15 @@ export type Post = (url: URL, json: string, signal: AbortSignal) => Promise<Post
 export type RequestHeaders = Readonly<Record<string, string>>
 export type ResponseHeaders = Readonly<Record<string, unknown>>
 
+/**
+ * Reads a URL, and follows no redirect. It stops reading when the body is longer than `bytesMax`. Rejects when the
+ * signal aborts it.
+ */
+export type Get = (
+  url: URL,
+  options: { readonly headers: RequestHeaders; readonly bytesMax: number; readonly signal: AbortSignal },
+) => Promise<{ readonly status: number; readonly body: Buffer }>
+
 /** Sends binary bodies to HTTP servers, and returns the start of each response. */
 export interface Uploads {
   /** Follows no redirect, because another server must not get the headers. */

@@ -35,6 +35,7 @@ export interface CallContext {
   readonly signal: AbortSignal
   /** As in `VerbContext`. */
   readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
+  readonly schemas?: VerbContext['schemas']
   /** Without it, the rows that the verb prints while it runs are collected in the result. */
   readonly onEvent?: ((event: CallEvent) => void) | undefined
   /** Awaited before each request to a broker, so that a slow reader of the events holds up the verb. */
@@ -229,6 +230,7 @@ function verbContextOf(
     listenForQuit: () => () => undefined,
     print: (row) => collected.print(row),
     whenRead: context.whenRead,
+    schemas: context.schemas,
     redraw: () => undefined,
     notify,
     warn,

@@ -6,6 +6,7 @@ import type { Machine } from '../capacity/machine.ts'
 import type { Terminal } from '../output/terminal.ts'
 import type { RabbitmqLinks } from '../rabbitmq-links.ts'
 import type { StoreTool } from '../store-tool.ts'
+import type { VerbContext } from '../verb.ts'
 
 /**
  * Everything outside that the command line uses. `server` implements it with the process, tests
@@ -51,6 +52,7 @@ export interface CliEnvironment extends Terminal {
   storeTool(): Promise<StoreTool>
   /** Loads what measures this machine. */
   readonly machine?: () => Promise<Machine>
+  readonly schemas?: VerbContext['schemas']
   readonly rabbitmq?: () => Promise<RabbitmqLinks>
   /** @param side `source`: with the credentials for the source of an import */
   connect(namesrv: string, origin: ToolOrigin | undefined, side?: 'source'): Promise<Client>

@@ -208,6 +208,7 @@ function contextOf(
     whenRead: environment.whenRead,
     rabbitmq: environment.rabbitmq,
     machine: environment.machine,
+    schemas: environment.schemas,
     redraw: (output) => printer.redraw(output),
     notify,
     progress: (done, total, about) => printer.progress(done, total, about),

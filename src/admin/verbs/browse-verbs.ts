@@ -1,4 +1,5 @@
 import { Failover } from '../cluster/failover.ts'
+import { DecodedRows } from '../messages/decoded-rows.ts'
 import { filterOf, filterOptions, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { exportedRow, listedRows, messageTable, shortRow } from '../messages/message-text.ts'
 import { PageCursor } from '../messages/page-cursor.ts'
@@ -77,10 +78,11 @@ const print = verb('message', 'print', {
     const scan = await TopicScan.open(context, scanOrderOf(context, input, 'queues'))
     const rows: Row[] = []
     const rowOf = listedRows(context)
+    const decoded = new DecodedRows(context)
     while (rows.length < input.max) {
       const found = await scan.next()
       if (!found) break
-      if (isWanted(found.message)) rows.push(rowOf(found))
+      if (isWanted(found.message)) rows.push(await decoded.ofTopic(rowOf(found), found.message))
     }
     return messageTable(rows)
   },
@@ -107,9 +109,10 @@ const browse = verb('message', 'browse', {
       silent: new SilentBrokers(warn),
     })
     const rows: Row[] = []
+    const decoded = new DecodedRows(context)
     const endMs = clock.monoMs() + PAGE_MS_MAX
     for (let found = await scan.next(); found; found = await scan.next()) {
-      if (isWanted(found.message)) rows.push(shortRow(found, context))
+      if (isWanted(found.message)) rows.push(await decoded.ofTopic(shortRow(found, context), found.message))
       if (rows.length === input.max || scan.count === PAGE_SCAN_MAX || clock.monoMs() > endMs) break
     }
     const scanned = scan.count

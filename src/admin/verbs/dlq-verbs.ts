@@ -7,6 +7,7 @@ import { Failover } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { mustExist } from '../groups/group-progress.ts'
+import { DecodedRows } from '../messages/decoded-rows.ts'
 import { windowOf } from '../messages/message-filter.ts'
 import { lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
@@ -63,11 +64,15 @@ const list = verb('dlq', 'list', {
   async run(context, input) {
     const rows: Row[] = []
     const rowOf = listedRows(context)
+    const decoded = new DecodedRows(context)
     const wasSent = redrivenCheck(context, input.group)
     for await (const part of listedLetters(context, choiceOf(context, input), input.newestFirst)) {
       const areSent = await mapTogether(part, wasSent)
       for (const [at, found] of part.entries())
-        rows.push({ ...letterRow(found.message, rowOf(found)), isRedriven: areSent[at] })
+        rows.push({
+          ...letterRow(found.message, await decoded.ofTopic(rowOf(found), found.message)),
+          isRedriven: areSent[at],
+        })
     }
     if (rows.length === 0) await mustExist(context.cluster, input.group, {})
     const columns = [

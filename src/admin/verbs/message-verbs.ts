@@ -4,6 +4,7 @@ import { decodeConsumeResult } from '../../protocol/body/consume-result.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { mustExist } from '../groups/group-progress.ts'
+import { DecodedRows } from '../messages/decoded-rows.ts'
 import { findMessages } from '../messages/key-search.ts'
 import { TIME_MAX, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { byId, byPosition, warnIfHeld } from '../messages/message-lookup.ts'
@@ -60,14 +61,16 @@ const get = verb('message', 'get', {
       },
     },
   ],
-  async run({ cluster, clock, dialects, warn }, input) {
+  async run(context, input) {
+    const { cluster, warn } = context
     const { consumer, group } = input
     // a single word is the id
     const [name, id] = input.id === undefined ? [undefined, input.topic] : [input.topic, input.id]
     if (id === undefined) throw new ClientError('invalidParameter', 'Missing id: unique id, or offset id')
     const found = await byId({ cluster, warn }, name, id)
     await warnIfHeld({ cluster, warn }, [found])
-    if (consumer === undefined) return record(messageRecord(found, { clock, dialects }))
+    if (consumer === undefined)
+      return record(await new DecodedRows(context).ofTopic(messageRecord(found, context), found.message))
     const { address, message } = found
     const fields = {
       consumerGroup: group,
@@ -125,7 +128,10 @@ const byKey = verb('message', 'find', {
         `a broker returns only its newest ${counted(input.max, 'message')}, so there may be more. Choose an earlier time, or get all with ${all}`,
       )
     }
-    return { ...messageTable(found.map(listedRows(context))), failure }
+    const [rowOf, decoded] = [listedRows(context), new DecodedRows(context)]
+    const rows: Row[] = []
+    for (const each of found) rows.push(await decoded.ofTopic(rowOf(each), each.message))
+    return { ...messageTable(rows), failure }
   },
 })
 
@@ -152,7 +158,7 @@ const at = verb('message', 'at', {
   async run(context, input) {
     const found = await byPosition(context, input)
     if (found.hold) warnOfHolds(context, [found.hold], HELD_MESSAGE)
-    return record(messageRecord(found, context))
+    return record(await new DecodedRows(context).ofTopic(messageRecord(found, context), found.message))
   },
 })
 

@@ -16,6 +16,7 @@ import { messageOptions, publish } from '../hosts/publishing.ts'
 import { moveQueue } from '../hosts/queue-move.ts'
 import { tableOption } from '../hosts/table-option.ts'
 import { bodyCells } from '../messages/content-cells.ts'
+import { DecodedRows } from '../messages/decoded-rows.ts'
 import { flag, type InputOf, oneOf, optionalOneOf, required } from '../option.ts'
 import { counted, timeCells } from '../output/rows.ts'
 import { unlessRefused } from '../reports/survey.ts'
@@ -75,6 +76,7 @@ const browse = verb('queue', 'browse', {
   async run(context, input) {
     const broker = await hostsAddress(context, input)
     const items: JsonTable[] = []
+    const decoded = new DecodedRows(context)
     let [total, bytes] = [Number.POSITIVE_INFINITY, 0]
     // a response has few messages if they are large, even if their bodies are cut
     while (items.length < Math.min(input.max, total - input.skip) && bytes < BROWSED_BYTES_MAX) {
@@ -83,13 +85,17 @@ const browse = verb('queue', 'browse', {
       total = page.total
       if (page.items.length === 0) break
       bytes += JSON.stringify(page).length
-      for (const { bodyBase64, storedMs, ...message } of page.items)
+      for (const { bodyBase64, storedMs, ...message } of page.items) {
+        const body = Buffer.from(bodyBase64, 'base64')
+        const isCut = message.bodyBytes > body.length
         items.push({
           position: input.skip + items.length + 1,
           ...timeCells('stored', storedMs, context.clock),
-          ...bodyCells(Buffer.from(bodyBase64, 'base64'), input.bodyBytes),
+          ...bodyCells(body, input.bodyBytes),
           ...message,
+          ...(await decoded.ofQueue(isCut ? { cut: body } : { whole: body }, input)),
         })
+      }
     }
     return pageTable({ items, total }, input, {
       shown: ['position', 'stored', 'exchange', 'routingKey', 'isRedelivered', 'body'],

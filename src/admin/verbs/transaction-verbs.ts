@@ -9,6 +9,7 @@ import {
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { RESUMED, resumedOffsetOf } from '../../protocol/message/resumed-mark.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
+import { DecodedRows } from '../messages/decoded-rows.ts'
 import { byPlace } from '../messages/message-lookup.ts'
 import { listedRows } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
@@ -28,6 +29,7 @@ const parked = verb('transaction', 'parked', {
   async run(context, { group, max }) {
     const rows = new Map<string, Row>()
     const rowOf = listedRows(context)
+    const decoded = new DecodedRows(context)
     for await (const found of parkedMessages(context)) {
       const { properties, storeHost: host, commitLogOffset } = found.message
       const resumed = resumedOffsetOf(properties.get(RESUMED))
@@ -40,7 +42,12 @@ const parked = verb('transaction', 'parked', {
       if (group !== undefined && group !== producers) continue
       const offsetId = offsetMessageIdText({ host, offset: commitLogOffset })
       const topic = properties.get(PropertyName.REAL_TOPIC) ?? ''
-      rows.set(offsetId, { ...rowOf(found), offsetId, topic, group: producers })
+      rows.set(offsetId, {
+        ...(await decoded.ofTopic(rowOf(found), found.message)),
+        offsetId,
+        topic,
+        group: producers,
+      })
     }
     return table([...rows.values()].slice(0, max), [
       'offsetId',

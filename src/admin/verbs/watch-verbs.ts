@@ -5,6 +5,7 @@ import { type Cluster, isSilence } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
+import { DecodedRows } from '../messages/decoded-rows.ts'
 import { filterOf, filterOptions } from '../messages/message-filter.ts'
 import { lineOf, messageRecord } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
@@ -44,6 +45,7 @@ const tail = verb('', 'tail', {
     })
     const failover = new Failover(context)
     const watchHolds = holdWatcher(context, readers)
+    const decoded = new DecodedRows(context, { isStream: true })
     let shown = 0
     context.notify(`Waiting for messages of ${input.topic}. Press Ctrl+C to stop.`)
     while (!signal.aborted) {
@@ -52,7 +54,7 @@ const tail = verb('', 'tail', {
         if (signal.aborted) break
         isQuiet = false
         if (!isWanted(found.message)) continue
-        const row = messageRecord(found, context)
+        const row = await decoded.ofTopic(messageRecord(found, context), found.message)
         context.print(row, `${found.broker}/${lineOf(row)}`)
         if (++shown === input.max) return done('', { messages: shown })
       }

@@ -72,6 +72,7 @@ export const hostShapes = {
     ...plain(text, 'exchange', 'routingKey'),
     isRedelivered: yesOrNo(),
     ...messageContent,
+    decodedBody: ref('Decoded'),
   }),
   PublishedMessage: objectOf(plain(text, 'exchange', 'routingKey')),
   Exchange: objectOf({ ...definition, exchange: text(), isInternal: yesOrNo() }),

@@ -1,5 +1,17 @@
 import { problemKinds } from '../../admin/reports/problem.ts'
-import { count, decimal, listOf, objectOf, plain, type Schema, text, texts, time, yesOrNo } from './fields.ts'
+import {
+  count,
+  decimal,
+  listOf,
+  objectOf,
+  plain,
+  ref,
+  type Schema,
+  text,
+  texts,
+  time,
+  yesOrNo,
+} from './fields.ts'
 import { hostShapes } from './host-shapes.ts'
 import { operationShapes } from './operation-shapes.ts'
 import { sessionShapes } from './session-shapes.ts'
@@ -50,6 +62,16 @@ const display: Schema = {
 
 const messageShapes = {
   ResentMessage: objectOf({ display, ...plain(text, 'topic', 'broker', 'id'), queue: count() }),
+  Decoded: objectOf({
+    format: text('avro or protobuf'),
+    type: text('full name of the record or message'),
+    schemaId: count('in the schema registry'),
+    value: {
+      type: ['object', 'array', 'string', 'number', 'boolean', 'null'],
+      description: 'the fields. Integers of 64 bits are strings',
+    },
+    error: text('instead of the other fields: why the bytes are not decoded'),
+  }),
   Message: objectOf({
     display,
     ...plain(text, 'topic', 'tag'),
@@ -57,6 +79,8 @@ const messageShapes = {
     ...{ ...stored, ...time('born', 'when the producer sent it') },
     body: text('decompressed, and read as UTF-8'),
     bodyBase64: text('the bytes of a body that is not text'),
+    decodedBody: ref('Decoded'),
+    decodedKey: ref('Decoded'),
     isBodyNull: yesOrNo('a Kafka producer has sent null, not an empty value'),
     keyBase64: text('the key of a Kafka record that has headerList'),
     headerList: listOf(

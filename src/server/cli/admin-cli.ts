@@ -17,6 +17,7 @@ import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from '../config/home-dir.ts'
 import { DIALECTS } from '../dialects.ts'
+import { schemasOf } from '../schemas.ts'
 import { addBackupCommands } from './backup-commands.ts'
 import { addDashboardCommand } from './dashboard-command.ts'
 import { addMcpCommand } from './mcp-command.ts'
@@ -84,6 +85,7 @@ function processEnvironment(): CliEnvironment {
       (await import('./rabbitmq-clients.ts')).rabbitmqClients(host, interrupt.signal, (side) =>
         securityOf(process.env, side === 'source' ? side : undefined),
       ),
+    schemas: schemasOf(process.env.TERNMQ_SCHEMAS_FILE, clock),
     readParts: (path) => readParts(path, interrupt.signal),
     readFile: (path) => readWrittenFile(path),
     readFileIfThere: (path) => {

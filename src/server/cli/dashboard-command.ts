@@ -7,6 +7,7 @@ const PORT = '8082'
 
 interface Flags extends RemoteFlags {
   readonly readOnly?: boolean
+  readonly schemasFile?: string
 }
 
 /**
@@ -24,6 +25,7 @@ export function addDashboardCommand(
     .description('serve only the dashboard, for a RocketMQ or TernMQ cluster')
     .option('--read-only', 'refuse all changes')
     .option('--idle-minutes <minutes>', 'time without activity after which a user is logged out (default 30)')
+    .option('--schemas-file <file>', 'names the schemas of Avro and Protobuf (default: TERNMQ_SCHEMAS_FILE)')
     .option('--port <port>', `port of the dashboard (default ${PORT}). 0: any free port`)
   addClusterFlags(command, program)
   addHttpFlags(command)
@@ -32,6 +34,7 @@ export function addDashboardCommand(
       http: { port: PORT, ...own },
       namesrv: await chosenNamesrv(environment, program, own),
       security: security(),
+      schemasFile: own.schemasFile ?? environment.variables.TERNMQ_SCHEMAS_FILE ?? '',
       isReadOnly: own.readOnly === true,
     }
     const { serveDashboard } = await import('../dashboard/remote-code.ts')

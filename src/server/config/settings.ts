@@ -535,6 +535,10 @@ export const settings = {
     { min: 1, max: 1440 },
     'minutes without activity after which a user of the dashboard is logged out',
   ),
+  schemasFile: text(
+    '',
+    'YAML file that names a schema registry and schema files, with which the dashboard shows Avro and Protobuf as fields. Empty: none',
+  ),
   // limits
   quotas: dynamic(
     rules(

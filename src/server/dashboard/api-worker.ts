@@ -9,12 +9,15 @@ import { type AnswerParts, answer } from '../../dashboard/api/answer.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
 import { Refusal } from '../../dashboard/refusal.ts'
 import { DIALECTS } from '../dialects.ts'
+import { schemasOf } from '../schemas.ts'
 import { CallerClients } from './caller-clients.ts'
-import type { FromWorker, ToWorker } from './worker-messages.ts'
+import type { FromWorker, ToWorker, WorkerStart } from './worker-messages.ts'
 
 // the response of a call has its errors, so the log of the clients is off
 const host = realHost(SILENT_LOG)
 const clients = new CallerClients(host)
+const { schemasFile, version }: WorkerStart = workerData
+const schemas = schemasOf(schemasFile, host.clock)
 
 interface OpenCall {
   readonly stop: AbortController
@@ -50,13 +53,14 @@ async function serve({ id, request, access }: ToWorker & { type: 'call' }): Prom
         clock,
         signal,
         reach,
+        schemas,
         dialects: DIALECTS,
         user: caller.credentials?.accessKey,
       }),
     )
   }
   calls.set(id, open)
-  await answer(request, replyOf(id, open), { clock, signal, run, version: String(workerData) })
+  await answer(request, replyOf(id, open), { clock, signal, run, version })
   calls.delete(id)
   post({ id, type: 'done' })
 }

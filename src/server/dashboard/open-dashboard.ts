@@ -30,6 +30,7 @@ export function connectDashboard(
     log,
     version,
     access,
+    schemasFile: config.schemasFile,
     file: new URL('api-worker.js', import.meta.url),
   })
   const places = new WeakMap<Reply, string | undefined>()

@@ -22,14 +22,14 @@ import type { DashboardSettings } from './remote-settings.ts'
 export function serveDashboard(settings: DashboardSettings, interrupt: AbortSignal): Promise<void> {
   return runRemote({ ...settings, via: 'dashboard', interrupt }, async (remote) => {
     const { access, host } = remote
-    const { isReadOnly, namesrv, security } = settings
+    const { isReadOnly, namesrv, schemasFile, security } = settings
     const http = httpConfigOf(settings.http, host.log)
     const logins = new ClusterLogins(host.clock, (work) => remote.use(UNSIGNED, false, work))
     const users = await usersOf(remote, logins, settings.http.insecureOpen === true)
     const dashboard = connectDashboard(
       {
         host,
-        config: { ...http.config, dashboardMode: isReadOnly ? 'readOnly' : 'enabled' },
+        config: { ...http.config, schemasFile, dashboardMode: isReadOnly ? 'readOnly' : 'enabled' },
         pageDir: new URL('dashboard/', import.meta.url),
         access: () => access,
       },

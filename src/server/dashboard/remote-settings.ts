@@ -26,5 +26,7 @@ export interface HttpFlags {
 /** The command line of `ternmq dashboard`. */
 export interface DashboardSettings extends ClusterSettings {
   readonly isReadOnly: boolean
+  /** Empty if there is none. */
+  readonly schemasFile: string
   readonly http: HttpFlags
 }

@@ -12,6 +12,12 @@ export interface ClusterAccess {
   readonly origin: Omit<ToolOrigin, 'address'>
 }
 
+/** What the worker is started with. */
+export interface WorkerStart {
+  readonly version: string
+  readonly schemasFile?: string | undefined
+}
+
 /** From the event loop of the server to the worker. */
 export type ToWorker =
   | {

@@ -5,7 +5,7 @@ import type { ApiRequest, Caller } from '../../dashboard/api/api-request.ts'
 import type { CallRunner } from '../../dashboard/dashboard.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
 import { Refusal } from '../../dashboard/refusal.ts'
-import type { ClusterAccess, FromWorker, ToWorker } from './worker-messages.ts'
+import type { ClusterAccess, FromWorker, ToWorker, WorkerStart } from './worker-messages.ts'
 
 /** The worker ends after this time without calls, and its memory is free again. */
 const IDLE_MS = 60_000
@@ -21,12 +21,11 @@ interface OpenCall {
   hasHead: boolean
 }
 
-interface Parts {
+interface Parts extends WorkerStart {
   readonly clock: Clock
   readonly log: Logger
   /** The program of the worker. */
   readonly file: URL
-  readonly version: string
   readonly access: (caller: Caller) => ClusterAccess
 }
 
@@ -95,9 +94,10 @@ export class WorkerRunner implements CallRunner {
   }
 
   #start(): Worker {
-    const { file, log, version } = this.#parts
+    const { file, log, schemasFile, version } = this.#parts
+    const workerData: WorkerStart = { schemasFile, version }
     // the environment of the server can contain its secrets
-    const worker = new Worker(file, { resourceLimits: LIMITS, workerData: version, env: {}, execArgv: [] })
+    const worker = new Worker(file, { resourceLimits: LIMITS, workerData, env: {}, execArgv: [] })
     const onLost = (reason: string): void => {
       if (this.#worker !== worker) return
       log.error({ error: reason }, 'the worker of the dashboard has failed. The next call starts a new one')

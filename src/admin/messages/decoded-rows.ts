@@ -1,0 +1,74 @@
+import type { MessageExt } from '../../protocol/message/message-codec.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { bodyOf } from '../dialects/message-content.ts'
+import type { BodySchemas, Origin } from '../schemas/body-schemas.ts'
+import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
+
+/** The allowances of one body, and of all bodies of a list. */
+const BODY_CHARACTERS_MAX = 2 * 1024 * 1024
+const LIST_CHARACTERS_MAX = 16 * 1024 * 1024
+
+const WARNINGS_MAX = 5
+
+const CELLS = { body: 'decodedBody', key: 'decodedKey' } as const
+
+type Bytes = Parameters<BodySchemas['decode']>[0]
+
+/** Adds the cells `decodedBody` and `decodedKey` to the rows of one call, if the operator has named schemas. */
+export class DecodedRows {
+  readonly #context: VerbContext
+  readonly #warned = new Set<string>()
+  #left: number
+
+  /** @param isStream whether each row is printed at once, so that their total size has no limit */
+  constructor(context: VerbContext, { isStream = false } = {}) {
+    this.#context = context
+    this.#left = isStream ? Number.POSITIVE_INFINITY : LIST_CHARACTERS_MAX
+  }
+
+  /** The row of a message of a topic. Retries and dead letters have the schema of their first topic. */
+  async ofTopic(row: Row, message: MessageExt): Promise<Row> {
+    const { dialects, schemas, spelling } = this.#context
+    if (!schemas) return row
+    const { properties, topic } = message
+    const stored = [
+      topic,
+      properties.get(PropertyName.RETRY_TOPIC),
+      properties.get(PropertyName.REAL_TOPIC),
+    ].filter((name) => name !== undefined)
+    await spelling.loadFor('topic', stored)
+    const names = stored.flatMap((name) => [spelling.shown('topic', name), name])
+    const body = bodyOf(message)
+    const { key, value } = dialects.contentOf({ properties, body: () => body }) ?? { value: body }
+    return {
+      ...row,
+      ...(key && (await this.#cell({ whole: key }, { kind: 'topics', names, part: 'key' }))),
+      ...(value && (await this.#cell({ whole: value }, { kind: 'topics', names, part: 'body' }))),
+    }
+  }
+
+  /** The cell for a message of a queue in a virtual host. */
+  ofQueue(bytes: Bytes, { queue, vhost }: { readonly queue: string; readonly vhost: string }): Promise<Row> {
+    return this.#cell(bytes, { kind: 'queues', names: [`${vhost}/${queue}`, queue], part: 'body' })
+  }
+
+  async #cell(bytes: Bytes, origin: Origin): Promise<Row> {
+    const { isJson, schemas, signal } = this.#context
+    if (!schemas || signal.aborted) return {}
+    const granted = Math.max(0, Math.min(BODY_CHARACTERS_MAX, this.#left))
+    const allowance = { left: granted }
+    let decoded = await (await schemas()).decode(bytes, origin, allowance)
+    if (!decoded) return {}
+    this.#left -= granted - allowance.left
+    if (allowance.left < 0 && granted < BODY_CHARACTERS_MAX)
+      decoded = { error: 'the list has too many fields. Ask for fewer messages' }
+    if ('error' in decoded && !isJson) this.#warn(`a ${origin.part} is not decoded: ${decoded.error}`)
+    return { [CELLS[origin.part]]: new JsonOnly(decoded) }
+  }
+
+  #warn(text: string): void {
+    if (this.#warned.has(text) || this.#warned.size === WARNINGS_MAX) return
+    this.#warned.add(text)
+    this.#context.warn(text)
+  }
+}

@@ -1,0 +1,196 @@
+// Reads a body with the types and the Reader of protobufjs. Its own decoders are code that it generates from the
+// text of the schema, so they are not used. Layout: protobuf.dev, "Encoding".
+import protobuf from 'protobufjs'
+import type { Allowance, Field } from './body-schemas.ts'
+import { spend, undecodable } from './budget.ts'
+import { decimalText, doubleValue, floatValue, hexText, instantText, utf8Text } from './readable-values.ts'
+
+const Wire = { VARINT: 0, SIZED: 2, GROUP: 3 } as const
+
+/** Scanning this many bytes costs as much as one character of the result. */
+const BYTES_PER_COST = 16
+
+type Read = (reader: protobuf.Reader) => Field
+
+/** The wire type of each scalar that can be packed, and how it is read. */
+const NUMBERS = new Map<string, readonly [number, Read]>([
+  ['int32', [0, (reader) => reader.int32()]],
+  ['uint32', [0, (reader) => reader.uint32()]],
+  ['sint32', [0, (reader) => reader.sint32()]],
+  ['int64', [0, (reader) => String(reader.int64())]],
+  ['uint64', [0, (reader) => String(reader.uint64())]],
+  ['sint64', [0, (reader) => String(reader.sint64())]],
+  ['bool', [0, (reader) => reader.bool()]],
+  ['fixed64', [1, (reader) => String(reader.fixed64())]],
+  ['sfixed64', [1, (reader) => String(reader.sfixed64())]],
+  ['double', [1, (reader) => doubleValue(reader.double())]],
+  ['fixed32', [5, (reader) => reader.fixed32()]],
+  ['sfixed32', [5, (reader) => reader.sfixed32()]],
+  ['float', [5, (reader) => floatValue(reader.float())]],
+])
+
+/** Gives the default of each number. */
+const ZEROS = Buffer.alloc(8)
+const NOTHING = Buffer.alloc(0)
+
+/** One occurrence of a field, without its tag and length. */
+interface Part {
+  readonly id: number
+  readonly wire: number
+  readonly bytes: Buffer
+}
+
+type Kind = Pick<protobuf.Field, 'type' | 'resolvedType'>
+
+/**
+ * Fields that the schema lacks, or has with another wire type, are named by their number: `#7`.
+ * @throws Error
+ */
+export function readMessage(type: protobuf.Type, bytes: Buffer, allowance: Allowance, depth: number): Field {
+  const known = new Map<protobuf.Field, Part[]>()
+  const unknown: Record<string, Field[]> = {}
+  const chosen = new Map<protobuf.OneOf | null, protobuf.Field>()
+  for (const part of partsOf(bytes, allowance, depth)) {
+    const field = type.fieldsById[part.id]
+    if (!field || !fits(field, part)) {
+      const values = unknown[`#${part.id}`] ?? []
+      unknown[`#${part.id}`] = values
+      values.push(readValue(unknownKind(part), part.bytes, allowance, depth))
+      continue
+    }
+    // the last field of a oneof replaces the others
+    const rival = chosen.get(field.partOf) ?? field
+    if (rival !== field) known.delete(rival)
+    if (field.partOf) chosen.set(field.partOf, field)
+    const parts = known.get(field) ?? []
+    known.set(field, parts)
+    parts.push(part)
+  }
+  const entries = type.fieldsArray.flatMap((field) => {
+    spend(allowance, field.name.length)
+    const parts = known.get(field) ?? []
+    if (parts.length === 0 && !showsDefault(field)) return []
+    return [[field.name, readField(field, parts, allowance, depth + 1)] as const]
+  })
+  const fields = { ...Object.fromEntries(entries), ...unknown }
+  return (Object.keys(unknown).length === 0 ? wellKnown(type.fullName, fields) : undefined) ?? fields
+}
+
+function unknownKind({ wire }: Part): Kind {
+  return { type: wire === Wire.VARINT ? 'uint64' : 'bytes', resolvedType: null }
+}
+
+function showsDefault(field: protobuf.Field): boolean {
+  return field.repeated || field.map || !(field.hasPresence || isMessage(field))
+}
+
+function partsOf(bytes: Buffer, allowance: Allowance, depth: number): Part[] {
+  spend(allowance, bytes.length / BYTES_PER_COST, depth)
+  const reader = protobuf.Reader.create(bytes)
+  const parts: Part[] = []
+  while (reader.pos < reader.len) {
+    spend(allowance, 0)
+    const tagAt = reader.pos
+    const tag = reader.uint32()
+    const [id, wire, start] = [tag >>> 3, tag & 7, reader.pos]
+    if (id === 0) throw undecodable('a field has the number 0')
+    if (wire === Wire.SIZED) parts.push({ id, wire, bytes: reader.bytes() as Buffer })
+    else {
+      reader.skipType(wire)
+      // a group ends with a tag of the same length as its first one
+      const end = wire === Wire.GROUP ? reader.pos - (start - tagAt) : reader.pos
+      parts.push({ id, wire, bytes: bytes.subarray(start, end) })
+    }
+  }
+  return parts
+}
+
+function fits(field: protobuf.Field, { wire }: Part): boolean {
+  if (field.map) return wire === Wire.SIZED
+  if (isMessage(field)) return wire === Wire.SIZED || wire === Wire.GROUP
+  return wire === wireOf(field) || (field.repeated && wire === Wire.SIZED)
+}
+
+function readField(
+  field: protobuf.Field,
+  parts: readonly Part[],
+  allowance: Allowance,
+  depth: number,
+): Field {
+  if (field instanceof protobuf.MapField) {
+    const key = { type: field.keyType, resolvedType: null }
+    const entries = parts.map(({ bytes }) => {
+      const entry = partsOf(bytes, allowance, depth)
+      const read = (kind: Kind, id: number): Field =>
+        readSingle(
+          kind,
+          entry.filter((part) => part.id === id && part.wire === wireOf(kind)),
+          allowance,
+          depth,
+        )
+      return [String(read(key, 1)), read(field, 2)]
+    })
+    return Object.fromEntries(entries)
+  }
+  if (!field.repeated) return readSingle(field, parts, allowance, depth)
+  return parts.flatMap(({ bytes }) => {
+    const number = numberOf(field)
+    if (!number) return [readValue(field, bytes, allowance, depth)]
+    const reader = protobuf.Reader.create(bytes)
+    const values: Field[] = []
+    while (reader.pos < reader.len) values.push(counted(number[1](reader), allowance))
+    return values
+  })
+}
+
+/** Of several occurrences, the last scalar counts, and messages are merged. */
+function readSingle(kind: Kind, parts: readonly Part[], allowance: Allowance, depth: number): Field {
+  const all = parts.map(({ bytes }) => bytes)
+  const bytes = isMessage(kind) && all.length > 1 ? Buffer.concat(all) : all.at(-1)
+  return readValue(kind, bytes ?? (numberOf(kind) ? ZEROS : NOTHING), allowance, depth)
+}
+
+function readValue(kind: Kind, bytes: Buffer, allowance: Allowance, depth: number): Field {
+  if (kind.resolvedType instanceof protobuf.Type)
+    return readMessage(kind.resolvedType, bytes, allowance, depth)
+  const number = numberOf(kind)
+  if (number) return counted(number[1](protobuf.Reader.create(bytes)), allowance)
+  return counted(kind.type === 'string' ? utf8Text(bytes) : hexText(bytes), allowance)
+}
+
+function counted(value: Field, allowance: Allowance): Field {
+  spend(allowance, typeof value === 'string' ? value.length : 0)
+  return value
+}
+
+function isMessage({ resolvedType }: Kind): boolean {
+  return resolvedType instanceof protobuf.Type
+}
+
+function wireOf(kind: Kind): number {
+  return numberOf(kind)?.[0] ?? Wire.SIZED
+}
+
+function numberOf({ resolvedType, type }: Kind): readonly [number, Read] | undefined {
+  if (!(resolvedType instanceof protobuf.Enum)) return NUMBERS.get(type)
+  const read: Read = (reader) => {
+    const number = reader.int32()
+    return resolvedType.valuesById[number] ?? number
+  }
+  return [Wire.VARINT, read]
+}
+
+/** Timestamps, wrappers and decimals as one value. */
+function wellKnown(name: string, fields: Readonly<Record<string, Field>>): Field | undefined {
+  const { seconds = '0', nanos = 0, value, scale = 0 } = fields
+  if (name === '.google.protobuf.Timestamp')
+    return instantText(BigInt(String(seconds)) * 1_000_000_000n + BigInt(Number(nanos)), 9)?.replace(
+      /(\.\d{3}(?:\d{3})??)(?:000)+Z$/,
+      '$1Z',
+    )
+  if (name === '.confluent.type.Decimal')
+    return decimalText(Buffer.from(String(value).slice('0x'.length), 'hex'), Number(scale))
+  return /^\.google\.protobuf\.(Double|Float|U?Int(32|64)|Bool|String|Bytes)Value$/.test(name)
+    ? value
+    : undefined
+}

@@ -1,0 +1,346 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { Dialects } from '#ternmq/admin/dialects/dialects.ts'
+import { Spelling } from '#ternmq/admin/dialects/spelling.ts'
+import { DecodedRows } from '#ternmq/admin/messages/decoded-rows.ts'
+import { displayed } from '#ternmq/admin/output/displayed.ts'
+import type { Decoded, Origin } from '#ternmq/admin/schemas/body-schemas.ts'
+import { OperatorSchemas } from '#ternmq/admin/schemas/operator-schemas.ts'
+import type { VerbContext } from '#ternmq/admin/verb.ts'
+import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
+import type { Get } from '#ternmq/base/http-client.ts'
+import type { MessageExt } from '#ternmq/protocol/message/message-codec.ts'
+import { DIALECTS } from '#ternmq/server/dialects.ts'
+import { FOLDER, ORDER, PAYMENT, recorded, responses } from './recorded.ts'
+
+const BASE = 'https://registry.test/api/'
+const CONFIG = `
+registry: { url: ${BASE.slice(0, -1)}, user: ann, password: top-secret }
+topics:
+  orders: order.avsc
+  payments: { schema: shop/payment.proto, type: shop.Payment }
+  untyped: shop/payment.proto
+queues:
+  shop/invoices: order.avsc
+`
+
+/** Schemas with a registry and files in memory. */
+class Setup {
+  readonly clock = new VirtualClock(0)
+  readonly files = new Map<string, string | Buffer>([['schemas.yaml', CONFIG]])
+  readonly responses: Record<string, object> = { ...responses }
+  readonly asked: string[] = []
+  get: Get = async (url, { headers }) => {
+    assert.equal(headers.authorization, `Basic ${btoa('ann:top-secret')}`)
+    const response = this.responses[url.href.slice(BASE.length).replace('?deleted=true', '')]
+    return { status: response ? 200 : 404, body: Buffer.from(JSON.stringify(response ?? {})) }
+  }
+  readonly schemas = new OperatorSchemas(`${FOLDER}/schemas.yaml`, {
+    clock: this.clock,
+    readFile: (path) => Buffer.from(this.files.get(path.slice(FOLDER.length + 1)) ?? readFileSync(path)),
+    get: (url, options) => {
+      this.asked.push(url.href)
+      return this.get(url, options)
+    },
+  })
+  #lastId = 1000
+
+  decode(whole: Buffer, topic = 'other'): Promise<Decoded | undefined> {
+    const origin: Origin = { kind: 'topics', names: [topic], part: 'body' }
+    return this.schemas.decode({ whole }, origin, { left: 100_000 })
+  }
+
+  /** The fields, or the reason. */
+  async shown(whole: Buffer, topic?: string): Promise<unknown> {
+    const decoded = await this.decode(whole, topic)
+    return decoded && ('error' in decoded ? decoded.error : decoded.value)
+  }
+
+  avro(schema: unknown, hex: string): Promise<unknown> {
+    return this.registered({ schema: JSON.stringify(schema) }, hex)
+  }
+
+  protobuf(schema: string, hex: string): Promise<unknown> {
+    return this.registered({ schema, schemaType: 'PROTOBUF' }, `00${hex}`)
+  }
+
+  registered(response: object, hex: string): Promise<unknown> {
+    this.responses[`schemas/ids/${++this.#lastId}`] = response
+    return this.shown(framed(this.#lastId, hex))
+  }
+}
+
+function framed(id: number, hex = ''): Buffer {
+  return Buffer.from(id.toString(16).padStart(10, '0') + hex, 'hex')
+}
+
+async function refuses(shown: Promise<unknown>, reason: RegExp): Promise<void> {
+  assert.match(String(await shown), reason)
+}
+
+const [plainOrder, plainPayment] = [recorded('order').subarray(5), recorded('payment').subarray(6)]
+
+describe("bodies of Confluent's serializers", () => {
+  it('have the fields that were serialized, also with references and message indexes', async () => {
+    const setup = new Setup()
+    for (const [name, format, type, value] of [
+      ['order', 'avro', 'shop.Order', ORDER],
+      ['key', 'avro', 'string', 'c-2'],
+      ['raw', 'avro', 'bytes', '0x0102'],
+      ['customer', 'avro', 'shop.Customer', { home: { city: 'Köln' } }],
+      ['payment', 'protobuf', 'shop.Payment', PAYMENT],
+      ['refund', 'protobuf', 'shop.Refund', { reason: { text: 'late' } }],
+      ['reason', 'protobuf', 'shop.Refund.Reason', { text: 'late' }],
+    ] as const) {
+      const schemaId = recorded(name).readInt32BE(1)
+      assert.deepEqual(await setup.decode(recorded(name)), { schemaId, format, type, value })
+    }
+  })
+
+  it('give fields or a reason if they are cut or changed, and other bodies give nothing', async () => {
+    const setup = new Setup()
+    for (let end = 0; end < plainOrder.length; end++)
+      await refuses(
+        setup.shown(recorded('order').subarray(0, 5 + end)),
+        /cannot be read with schema 1: .*incomplete/,
+      )
+    await refuses(setup.shown(Buffer.concat([recorded('order'), Buffer.of(0)])), /1 of its bytes follow/)
+    const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 })
+    const property = fc.asyncProperty(fc.constantFrom('order', 'payment'), changes, async (name, list) => {
+      const bytes = recorded(name)
+      for (const [at, byte] of list) bytes[5 + (at % (bytes.length - 5))] = byte
+      const decoded = await setup.decode(bytes)
+      assert.ok(decoded && JSON.stringify(decoded).length < 10_000)
+    })
+    await fc.assert(property, { seed: 1, numRuns: 300 })
+    for (const other of [Buffer.from('some text'), Buffer.alloc(0), framed(0, '00002a')])
+      assert.equal(await setup.decode(other), undefined)
+  })
+})
+
+describe('Protobuf', () => {
+  it('merges messages, keeps the last of a oneof, and shows unknown fields and groups', async () => {
+    const schema = `syntax = "proto2"; message M { optional P p = 1; oneof o { int32 a = 2; int32 b = 3; }
+      optional group G = 4 { optional int32 x = 1; } repeated int32 r = 5; optional int32 absent = 6; }
+      message P { optional int32 x = 1; optional int32 y = 2; }`
+    assert.deepEqual(
+      await new Setup().protobuf(schema, '0a0208010a021002100118022308052428012802380742016b'),
+      {
+        ...{ p: { x: 1, y: 2 }, b: 2, g: { x: 5 }, r: [1, 2] },
+        ...{ '#7': ['7'], '#8': ['0x6b'] },
+      },
+    )
+  })
+
+  it('needs no reference for the imports that registries have built in', async () => {
+    const schema = `syntax = "proto3"; import "confluent/meta.proto"; import "confluent/type/decimal.proto";
+      import "google/type/date.proto"; import "google/protobuf/descriptor.proto";
+      extend google.protobuf.FieldOptions { string unit = 5000; }
+      message M { confluent.type.Decimal d = 1 [(confluent.field_meta) = { doc: "x" }]; google.type.Date day = 2; }`
+    assert.deepEqual(await new Setup().protobuf(schema, '0a050a017b180212021801'), {
+      d: '1.23',
+      day: '0x1801',
+    })
+  })
+})
+
+describe('schema files', () => {
+  it('read plain bodies, also as Windows saves them, and leave the wire format to the registry', async () => {
+    for (const encoding of ['utf8', 'utf16le'] as const) {
+      const setup = new Setup()
+      for (const name of ['schemas.yaml', 'order.avsc', 'shop/payment.proto', 'shop/money.proto']) {
+        const text = String(setup.files.get(name) ?? readFileSync(`${FOLDER}/${name}`))
+        setup.files.set(name, Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, encoding))
+      }
+      assert.deepEqual(await setup.shown(plainOrder, 'orders'), ORDER)
+      assert.deepEqual(await setup.shown(plainPayment, 'payments'), PAYMENT)
+      assert.deepEqual(setup.asked, [])
+      assert.deepEqual(await setup.shown(recorded('payment'), 'payments'), PAYMENT)
+    }
+  })
+
+  it('name what is wrong, without a secret, and are read again after 30 s', async () => {
+    const setup = new Setup()
+    await refuses(setup.shown(plainPayment, 'untyped'), /set type to one of .*: shop.Payment, shop.Refund/)
+    for (const [name, text, reason] of [
+      ['shop/money.proto', 'message {', /money.proto is not a valid Protobuf schema: .*line 1/],
+      ['shop/payment.proto', 'import "lost.proto";', /needs the import lost.proto/],
+      ['schemas.yaml', 'topics: { payments: lost.avsc }', /file .*lost.avsc does not exist/],
+      ['schemas.yaml', 'topic: {}', /schemas.yaml:1:1: .*Did you mean topics/],
+      ['schemas.yaml', 'registry: { url: "http://ann:top-secret@a.test" }', /must have no credentials/],
+      ['schemas.yaml', 'registry: { url: "file:///top-secret" }', /must begin with http/],
+      ['schemas.yaml', 'registry:\n  password: "top-secret\n', /schemas.yaml:\d/],
+      ['schemas.yaml', 'registry:\n  password:top-secret\n  url: x', /schemas.yaml:\d/],
+    ] as const) {
+      setup.files.set(name, text)
+      await setup.clock.advance(30_000)
+      const shown = String(await setup.shown(plainPayment, 'payments'))
+      assert.match(shown, reason)
+      assert.doesNotMatch(shown, /top-secret/)
+    }
+  })
+})
+
+describe('the schema registry', () => {
+  it('is asked once for a schema, and every 30 s for a missing one', async () => {
+    const setup = new Setup()
+    const both = () => Promise.all([setup.shown(recorded('key')), setup.shown(framed(99))])
+    for (const results of await Promise.all([both(), both()]))
+      assert.deepEqual(results, ['c-2', 'the schema registry has no schema 99'])
+    await both()
+    assert.equal(setup.asked.length, 2)
+    await setup.clock.advance(30_000)
+    await both()
+    assert.deepEqual(setup.asked.slice(2), [`${BASE}schemas/ids/99`])
+  })
+
+  it('gets a limited number of lookups, and old schemas leave the cache', async () => {
+    const setup = new Setup()
+    await setup.decode(recorded('key'))
+    for (let id = 100; id < 700; id++) await setup.decode(framed(id))
+    assert.equal(setup.asked.length, 200)
+    await refuses(setup.shown(recorded('key')), /more than 200 schema ids/)
+  })
+
+  it('holds up a list for one timeout', async () => {
+    const setup = new Setup()
+    setup.get = (_, { signal }) => new Promise((_, reject) => signal.addEventListener('abort', reject))
+    await refuses(setup.clock.advanceUntilSettled(setup.shown(framed(1)), 5000), /did not respond within 5 s/)
+    await refuses(setup.shown(framed(2)), /did not respond/)
+    assert.equal(setup.asked.length, 1)
+  })
+
+  it('cannot put its response into a reason, or lead to another URL', async () => {
+    for (const [status, reason] of [
+      [200, /^the response for schema 1 is not that of a schema registry. Check its URL$/],
+      [302, /redirects, which is not followed/],
+      [401, /refuses the credentials for schema 1 \(status 401\)$/],
+      [500, /status 500 for schema 1$/],
+    ] as const) {
+      const setup = new Setup()
+      setup.get = async () => ({ status, body: Buffer.from('top-secret') })
+      await refuses(setup.shown(framed(1)), reason)
+    }
+    const setup = new Setup()
+    const referring = (subject: string) => ({
+      schema: '"int"',
+      references: [{ name: 'a', subject, version: 1 }],
+    })
+    await refuses(setup.registered(referring('..'), '00'), /without a valid subject/)
+    await refuses(setup.registered(referring('//other.test/?'), '00'), /has no reference a/)
+    assert.equal(setup.asked.at(-1), `${BASE}subjects/%2F%2Fother.test%2F%3F/versions/1?deleted=true`)
+    setup.responses['subjects/loop/versions/1'] = referring('loop')
+    assert.equal(await setup.registered(referring('loop'), '02'), 1)
+  })
+})
+
+describe('hostile input', () => {
+  it('cannot cause unlimited work', async () => {
+    const setup = new Setup()
+    const huge = 'feffffffffffffff7f'
+    await refuses(setup.avro({ type: 'array', items: 'null' }, huge), /too large to show/)
+    await refuses(setup.avro('string', huge), /incomplete/)
+    await refuses(setup.avro('string', '01'), /incomplete/)
+    await refuses(setup.avro('long', 'ff'.repeat(20)), /incomplete/)
+    const endless = { type: 'record', name: 'R', fields: [{ name: 'next', type: 'R' }] }
+    await refuses(setup.avro(endless, ''), /deeper than 64/)
+    assert.equal(await setup.avro({ type: 'bytes', logicalType: 'decimal', scale: 1e9 }, '0201'), '0x01')
+    const nested = 'syntax = "proto3"; message M { M m = 1; repeated int32 r = 2; }'
+    let body = ''
+    for (let depth = 0; depth < 100; depth++)
+      body = `0a${Buffer.of(((body.length / 2) & 127) | 128, body.length >> 8).toString('hex')}${body}`
+    await refuses(setup.protobuf(nested, body), /deeper than 64/)
+    await refuses(setup.protobuf(nested, '1b'.repeat(50_000)), /depth/)
+    await refuses(setup.protobuf(nested, `12a08d06${'00'.repeat(100_000)}`), /too large to show/)
+    await refuses(
+      setup.registered({ schema: nested, schemaType: 'PROTOBUF' }, 'feffffff07'),
+      /message indexes/,
+    )
+  })
+
+  it('gets no text of a schema but identifiers into generated code', async (t) => {
+    const setup = new Setup()
+    // loads the libraries
+    for (const name of ['order', 'payment'] as const) await setup.decode(recorded(name))
+    const compiled = t.mock.method(globalThis, 'Function')
+    const code = 'a;globalThis.planted=1;//'
+    const record = { type: 'record', name: 'R', fields: [{ name: 'a', type: 'int' }] }
+    for (const schema of [
+      { ...record, name: code },
+      { ...record, namespace: code },
+      { ...record, fields: [{ name: code, type: 'int' }] },
+      ['null', { type: 'enum', name: code, symbols: ['A'] }],
+    ])
+      await refuses(setup.avro(schema, '02'), /is not a valid name/)
+    const fields = [{ name: '__proto__', type: 'int', default: code, doc: code, aliases: [code] }]
+    assert.equal(JSON.stringify(await setup.avro({ ...record, fields }, '02')), '{"__proto__":1}')
+    const count = compiled.mock.callCount()
+    assert.ok(count > 0)
+    assert.doesNotMatch(compiled.mock.calls.map((call) => call.arguments).join(), /planted/)
+    const schema = `option (a).__proto__.planted = 1; option (b).constructor.prototype.planted = 1;
+      message M { optional string constructor = 1 [default = "${code}", json_name = "${code}"]; }`
+    assert.deepEqual(await setup.protobuf(schema, '0a0161'), { constructor: 'a' })
+    assert.equal(compiled.mock.callCount(), count)
+    assert.ok(!('planted' in globalThis))
+  })
+})
+
+describe('DecodedRows', () => {
+  function rowsOf(setup: Setup, warnings: string[] = []): DecodedRows {
+    const warn = (text: string): void => void warnings.push(text)
+    const dialects = new Dialects(DIALECTS, setup.clock, undefined)
+    const parts: Partial<VerbContext> = {
+      ...{ dialects, warn, isJson: false, signal: new AbortController().signal },
+      spelling: new Spelling(dialects, warn),
+      schemas: async () => setup.schemas,
+    }
+    return new DecodedRows(parts as VerbContext)
+  }
+
+  function messageOf(topic: string, body: Buffer, properties: Record<string, string> = {}): MessageExt {
+    const parts: Partial<MessageExt> = {
+      topic,
+      body,
+      sysFlag: 0,
+      properties: new Map(Object.entries(properties)),
+    }
+    return parts as MessageExt
+  }
+
+  it('adds a cell for programs, and replaces the body only for people', async () => {
+    const letter = messageOf('%DLQ%billing', plainOrder, { RETRY_TOPIC: 'orders' })
+    const row = await rowsOf(new Setup()).ofTopic({ body: 'as before' }, letter)
+    const decodedBody = { format: 'avro', type: 'shop.Order', value: ORDER }
+    assert.deepEqual(JSON.parse(JSON.stringify(row)), { body: 'as before', decodedBody })
+    assert.equal(displayed(row).body, JSON.stringify(ORDER))
+  })
+
+  it('keeps a body that it cannot decode, and warns once', async () => {
+    const warnings: string[] = []
+    const rows = rowsOf(new Setup(), warnings)
+    for (const topic of ['a', 'b'])
+      assert.equal(displayed(await rows.ofTopic({ body: 'kept' }, messageOf(topic, framed(99)))).body, 'kept')
+    assert.deepEqual(warnings, ['a body is not decoded: the schema registry has no schema 99'])
+  })
+
+  it('finds a queue in its virtual host, and does not decode a cut body', async () => {
+    const rows = rowsOf(new Setup())
+    const place = { vhost: 'shop', queue: 'invoices' }
+    assert.equal(displayed(await rows.ofQueue({ whole: plainOrder }, place)).body, JSON.stringify(ORDER))
+    assert.deepEqual(await rows.ofQueue({ whole: plainOrder }, { ...place, vhost: '/' }), {})
+    assert.match(JSON.stringify(await rows.ofQueue({ cut: plainOrder }, place)), /only the start/)
+  })
+
+  it('limits the fields of a whole list', async () => {
+    const setup = new Setup()
+    setup.responses['schemas/ids/50'] = { schema: '"bytes"' }
+    const [rows, message] = [
+      rowsOf(setup),
+      messageOf('a', Buffer.concat([framed(50), Buffer.alloc(1_000_000)])),
+    ]
+    for (let count = 0; count < 8; count++) assert.ok(displayed(await rows.ofTopic({}, message)).body)
+    assert.match(JSON.stringify(await rows.ofTopic({}, message)), /Ask for fewer messages/)
+  })
+})
