@@ -73,6 +73,8 @@ export const stages = [
       npm('kafka-shards', 'test:kafka -- --short --shards 2 --only java4,librdkafka,streams'),
       npm('jms', 'test:jms'),
       npm('tiering', 'test:tiering'),
+      // writes only dist/executable, which no other step reads
+      npm('executable', 'test:executable'),
     ],
   ],
   [

@@ -16,7 +16,6 @@ import {
   cpSync,
   existsSync,
   mkdirSync,
-  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -28,6 +27,7 @@ import { bundleAwsSdk } from './bundle-aws.mjs'
 import { COMMANDS, commandsWhenNeeded, withoutServices, withoutValidator } from './bundle-commands.mjs'
 import { copyAsCommonJs } from './bundle-commonjs.mjs'
 import { splitParts } from './bundle-parts.mjs'
+import { licencesOf } from './licences.mjs'
 import { copyTypes } from './types.mjs'
 
 const { dependencies, exports: published } = JSON.parse(readFileSync('package.json', 'utf8'))
@@ -292,13 +292,5 @@ function keepCode(what, folder) {
 /** Returns the licences of the bundled packages. */
 function licences(files) {
   const roots = files.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? [])
-  return [...new Set(roots)]
-    .sort()
-    .map((root) => {
-      const { name, version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-      const file = readdirSync(root).find((entry) => /^licen[cs]e/i.test(entry))
-      const text = file === undefined ? '' : readFileSync(join(root, file), 'utf8').trim()
-      return `${name} ${version}\n\n${text}\n`
-    })
-    .join('\n----\n\n')
+  return licencesOf(roots)
 }

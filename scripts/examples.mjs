@@ -1,13 +1,14 @@
 // Runs all examples, or those whose names contain an argument, each in its own process. The server
 // is NAMESRV_ADDR, or one that the script starts: TernMQ, or Apache RocketMQ with --rocketmq
-// (requires a JDK and Maven). --official adds the examples with the official Java and Go clients
-// (requires Maven and Go). With NAMESRV_ADDR, the examples for other protocols require their variables.
+// (requires a JDK and Maven). --official adds the examples with the official Java and Go clients, and
+// those for JUnit, pytest and `go test` (requires Maven, Go and Python 3 with venv). With NAMESRV_ADDR, the examples
+// for other protocols require their variables.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
 import { runSuite } from '#ternmq/test/harness/report.ts'
@@ -30,10 +31,24 @@ const settings = {
 /** Examples for other protocols, with the variables for their addresses. */
 const addressVariables = { '18-kafka': 'KAFKA_BOOTSTRAP_SERVERS', '19-amqp': 'AMQP_URL' }
 
+const PYTEST = [
+  'python3 -m venv target',
+  'target/bin/pip install --quiet --disable-pip-version-check -r requirements.txt',
+  'exec target/bin/python -B -m pytest -q -p no:cacheprovider test_orders.py',
+]
+
+/** Tests that start their own broker: the program in the variable TERNMQ. */
+const suites = {
+  junit: ['env', 'MAVEN_OPTS=-XX:TieredStopAtLevel=1', 'mvn', '-q', '-B', '-Dstyle.color=never', 'test'],
+  pytest: ['sh', '-c', PYTEST.join(' && ')],
+  'go-test': ['go', 'test', '-count=1', '-vet=off', '.'],
+}
+
 /** Examples of features that RocketMQ does not have. */
-const ternmqOnly = ['13-deduplication', ...Object.keys(addressVariables)]
+const ternmqOnly = ['13-deduplication', ...Object.keys(addressVariables), ...Object.keys(suites)]
 
 const official = {
+  ...suites,
   'go-client': ['go', 'run', '.'],
   'java-client': [
     'mvn',
@@ -85,6 +100,7 @@ async function run(name, { namesrv = process.env.NAMESRV_ADDR, variables } = {})
   const child = spawn(command, args, {
     cwd: name in official ? join('examples', name) : undefined,
     env: {
+      TERNMQ: resolve('dist/program/main.js'),
       ...process.env,
       NAMESRV_ADDR: namesrv,
       ...variables,

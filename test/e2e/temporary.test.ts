@@ -16,6 +16,8 @@ describe('ternmq start --temporary', () => {
   it('prints only the addresses, uses no other store or cluster, and leaves nothing', async (t) => {
     const [dir, home] = [testFolder(t), testFolder(t)]
     writeFileSync(join(home, 'broker.conf'), 'storePathRootDir=real\nstorePathCommitLog=real-log\n')
+    // a file with the name of a store's folder, beside the store
+    writeFileSync(join(dir, 'ternmq'), '')
     const environment = { TMPDIR: dir, TERNMQ_RUN_DIR: home, TERNMQ_LISTEN_PORT: 'no', NAMESRV_ADDR: 'no' }
     const server = new ServerProcess(t, [...START, '-c', 'broker.conf'], { cwd: home, environment })
     const addresses = await addressesOf(server)
@@ -28,7 +30,7 @@ describe('ternmq start --temporary', () => {
     assert.ok(existsSync(`${addresses.store}/commitlog`))
     assert.deepEqual(readdirSync(home), ['broker.conf'])
     const { code, stdout } = await server.stop('SIGTERM')
-    assert.deepEqual([code, stdout, readdirSync(dir)], [0, `${JSON.stringify(addresses)}\n`, []])
+    assert.deepEqual([code, stdout, readdirSync(dir)], [0, `${JSON.stringify(addresses)}\n`, ['ternmq']])
   })
 
   it('ends with its shards after a kill of its parent', async (t) => {

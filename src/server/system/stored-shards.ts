@@ -105,7 +105,13 @@ export function noteOtherStore(
   const atHome = isDefault && isReadable(disk, homeDir) ? [`${homeDir}/store`] : []
   const found = [...atHome, `${rootDir}/store`, `${rootDir}/data`, dirname(rootDir)].find((dir) => {
     const place = { storePathRootDir: dir, storePathCommitLog: '', readOnlyCommitLogStorePaths: '' }
-    return holdsMessages(disk, { ...values, ...place })
+    try {
+      return holdsMessages(disk, { ...values, ...place })
+    } catch (error) {
+      // these folders can have anything, such as the executable under the name of a store's folder: ternmq
+      if (['ENOTDIR', 'EACCES'].includes(errnoOf(error) ?? '')) return false
+      throw error
+    }
   })
   if (found === undefined) return
   log.warn(

@@ -1,0 +1,67 @@
+import { lstatSync, mkdirSync, realpathSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, isAbsolute, join } from 'node:path'
+import { messageOf } from '../../base/errors.ts'
+import { clientVariables } from '../config/client-variables.ts'
+import { homeDir } from '../config/home-dir.ts'
+
+const WRITABLE_BY_OTHERS = 0o022
+
+/** In such a folder, as in /tmp, only the owner of an entry can rename or remove it. */
+const STICKY = 0o1000
+
+/** The folders in which the executable may keep its files, best first. */
+export function cachePlaces(variables: NodeJS.ProcessEnv): string[] {
+  const chosen = variables[clientVariables.cacheDir]
+  if (chosen) return [chosen]
+  const user = process.geteuid?.()
+  // Windows has no modes to check, and only this folder is certainly private
+  if (user === undefined)
+    return [join(variables.LOCALAPPDATA || join(homeDir(), 'AppData', 'Local'), 'ternmq')]
+  const { XDG_CACHE_HOME = '' } = variables
+  const caches = isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homeDir(), '.cache')
+  return [join(caches, 'ternmq'), join(tmpdir(), `ternmq-cache-${user}`)]
+}
+
+/**
+ * Calls `fill` with the folder `name` of the first place that is private and can be filled.
+ * @returns that folder
+ * @throws Error with the reason of each place
+ */
+export function inFirstPlace(
+  places: readonly string[],
+  name: string,
+  fill: (folder: string) => void,
+): string {
+  const reasons: string[] = []
+  for (const place of places)
+    try {
+      const folder = privateFolder(join(privateFolder(place), name))
+      fill(folder)
+      return folder
+    } catch (error) {
+      reasons.push(messageOf(error))
+    }
+  throw new Error(
+    `cannot unpack the program: ${reasons.join('; ')}. Set ${clientVariables.cacheDir} to a folder that only this user can write`,
+  )
+}
+
+/**
+ * Creates a folder if it is missing.
+ * @returns its path without links, which their owners could change later
+ * @throws Error if another user than root could change its content, or replace it or a folder above
+ */
+function privateFolder(path: string): string {
+  mkdirSync(path, { recursive: true, mode: 0o700 })
+  const folder = realpathSync.native(path)
+  const user = process.geteuid?.()
+  if (user === undefined) return folder
+  for (let each = folder, below = ''; each !== below; below = each, each = dirname(each)) {
+    const { mode, uid } = lstatSync(each)
+    if (uid !== user && uid !== 0) throw new Error(`${each} belongs to another user`)
+    if (mode & WRITABLE_BY_OTHERS && (each === folder || !(mode & STICKY)))
+      throw new Error(`other users can write to ${each}`)
+  }
+  return folder
+}
