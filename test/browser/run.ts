@@ -17,6 +17,7 @@ import { mqttTasks } from './mqtt-tasks.ts'
 import { pictures } from './pictures.ts'
 import { promises } from './promises.ts'
 import { type Scene, type SceneOptions, startScene } from './scene.ts'
+import { schemaTasks } from './schema-tasks.ts'
 import { tasks } from './tasks.ts'
 import { DESKTOP, Visitor } from './visitor.ts'
 
@@ -28,6 +29,7 @@ const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
     ...incidentTasks,
     ...kafkaTasks,
     ...amqpTasks,
+    ...schemaTasks,
     ...mqttTasks,
     ...clusterTasks,
     ...allPages,
