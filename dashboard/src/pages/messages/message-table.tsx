@@ -5,6 +5,7 @@ import { DataTable } from '../../parts/data-table.tsx'
 import { Link } from '../../parts/links.tsx'
 import { timeText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import type { Decoded } from './decoded-fields.tsx'
 
 /** Lists show the start of texts that producers choose. The page of a message has all. */
 const EXCERPT_LENGTH = 100
@@ -49,11 +50,14 @@ export function storedColumn<Row extends MessageRow>(): Column<Row> {
   }
 }
 
-export function bodyColumn<Row extends MessageRow>(): Column<Row> {
+export function bodyColumn<Row extends MessageRow & { readonly decodedBody?: Decoded }>(): Column<Row> {
   return {
     title: t('Body'),
     kind: 'code',
-    cell: ({ body, bodyBase64 }) => (bodyBase64 ? <i>{t('Binary data')}</i> : excerptOf(body)),
+    cell: ({ body, bodyBase64, decodedBody }) => {
+      if (decodedBody?.format) return excerptOf(JSON.stringify(decodedBody.value))
+      return bodyBase64 ? <i>{t('Binary data')}</i> : excerptOf(body)
+    },
   }
 }
 
