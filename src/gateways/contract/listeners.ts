@@ -280,7 +280,10 @@ export class Listeners implements ClientPorts, LeaderWait {
 }
 
 function reportOf(port: Port, broker: Broker): ClientPorts['report'][string] {
-  const { address, direct } = port.service.listed?.(broker) ?? { address: port.advertised }
+  const { address, direct } = port.service.listed?.(broker) ?? {
+    address: port.advertised,
+    direct: port.direct,
+  }
   return {
     address: address ? endpointText(address) : '',
     directAddress: direct ? endpointText(direct) : '',

@@ -23,6 +23,11 @@ export interface Sockets {
    * @throws MqError badSetting
    */
   clientsHost(): string
+  /**
+   * Returns the host of this broker in the network of the brokers.
+   * @throws MqError badSetting
+   */
+  directHost(): string
   /** @throws MqError portTaken, badSetting, with the setting to change */
   listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener>
 }
@@ -41,6 +46,8 @@ export interface PortParts extends Omit<ServiceContext<ValuesOf<SettingTable>>, 
 export class Port implements PortState {
   endpoint: Endpoint | undefined
   advertised: Endpoint | undefined
+  direct: Endpoint | undefined
+  readonly directPorts = new Set<number>()
   offReason: string | undefined
   readonly protocol: Protocol
   values: ListenerValues
@@ -121,14 +128,12 @@ export class Port implements PortState {
     const { sockets } = this.#parts
     const given = values.address === '' ? undefined : endpointOf(values.address)
     const clientsHost = given?.host ?? sockets.clientsHost()
-    const listen = async (named: NamedPort): Promise<Endpoint> => {
-      const listener = await sockets.listen({ ...named, protocol, clientsHost }, this.#accept)
-      this.#listeners.push(listener)
-      return listener.endpoint
-    }
     const [first, ...others] = namedPorts(protocol.listener, values)
-    const endpoint = await listen({ ...first, port: reserved ?? first.port })
-    for (const other of others) await listen(other)
+    const endpoint = await this.#listenAt({ ...first, port: reserved ?? first.port }, clientsHost)
+    for (const other of others) {
+      const { port } = await this.#listenAt(other, clientsHost)
+      if (other.isDirect) this.direct = { host: sockets.directHost(), port }
+    }
     this.endpoint = endpoint
     this.advertised = given ?? { host: clientsHost, port: endpoint.port }
     this.offReason = undefined
@@ -153,9 +158,7 @@ export class Port implements PortState {
       if (this.#morePorts.has(named.port)) continue
       this.#morePorts.add(named.port)
       try {
-        this.#listeners.push(
-          await sockets.listen({ ...named, protocol, clientsHost: sockets.clientsHost() }, this.#accept),
-        )
+        await this.#listenAt(named, sockets.clientsHost())
       } catch (error) {
         host.log.warn({}, `${protocol.clients} cannot use port ${named.port}: ${messageOf(error)}`)
       }
@@ -164,6 +167,14 @@ export class Port implements PortState {
 
   async stopListening(): Promise<void> {
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close()))
+  }
+
+  async #listenAt(named: NamedPort, clientsHost: string): Promise<Endpoint> {
+    const request = { ...named, protocol: this.protocol, clientsHost }
+    const listener = await this.#parts.sockets.listen(request, this.#accept)
+    this.#listeners.push(listener)
+    if (named.isDirect) this.directPorts.add(listener.endpoint.port)
+    return listener.endpoint
   }
 
   readonly #accept = (connection: Connection): void =>

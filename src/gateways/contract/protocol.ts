@@ -87,6 +87,8 @@ export interface NamedPort {
   readonly port: number
   /** Whether plain connections are closed, whatever `tlsServerMode` says. */
   readonly isTlsOnly?: boolean
+  /** Whether it is for clients in the network of the brokers, which get direct addresses. It requires the first port. */
+  readonly isDirect?: boolean
 }
 
 /** What the settings say about a listener. */

@@ -18,7 +18,7 @@ export interface Service {
   opened?(broker: Broker, cluster: Cluster): void
   /** Wraps each connection that arrives at the port, also one that is then piped to the leader. */
   wrap?(connection: Connection): Connection
-  /** Returns the addresses that a Raft member reports to the others. Default: `PortState.advertised`. */
+  /** Returns the addresses that a Raft member reports to the others. Default: those of `PortState`. */
   listed?(broker: Broker): ListedPort
   /** Returns fields of the broker's runtime information, which `ternmq doctor` reads. */
   facts?(): Readonly<Record<string, string>>
@@ -43,6 +43,10 @@ export interface PortState {
   readonly endpoint: Endpoint | undefined
   /** The address that clients get. Undefined if it is off. */
   readonly advertised: Endpoint | undefined
+  /** The address that clients of its direct port get (`NamedPort.isDirect`). Undefined without such a port. */
+  readonly direct: Endpoint | undefined
+  /** The numbers of its direct port, and of those that it has taken over from other brokers. */
+  readonly directPorts: ReadonlySet<number>
   /** `advertised` as `host:port`, or empty. */
   readonly address: string
   /** Why a port that is open by default is off. */

@@ -1,5 +1,5 @@
-import type { Endpoint } from '../../base/host.ts'
 import { OtherServers } from '../../cluster/other-servers.ts'
+import type { KafkaAddress } from '../../protocol/model/kafka-nodes.ts'
 import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts'
 import type { GatewayContext } from '../contract/gateway.ts'
 import type { Management } from '../contract/management.ts'
@@ -15,7 +15,8 @@ const LEADERLESS_TICKS_MAX = 3
 
 interface Parts {
   /** The address of this broker for Kafka clients. */
-  readonly own: Endpoint
+  readonly own: KafkaAddress
+  readonly directPorts: ReadonlySet<number>
   readonly history: NodeHistory
   readonly management: Management
   readonly settings: KafkaSettings
@@ -30,12 +31,12 @@ export class ClusterGateway extends KafkaGateway {
   #isLeading: boolean
   #leaderlessTicks = 0
 
-  constructor(context: GatewayContext, { history, management, own, settings, watcher }: Parts) {
+  constructor(context: GatewayContext, { directPorts, history, management, own, settings, watcher }: Parts) {
     const { access, broker, budget, cluster, turn } = context
     const view = new BrokerCluster({ broker, cluster, history, own })
     const { accounts, config } = management
     const server = { accounts, config, others: new OtherServers(broker, cluster) }
-    super(broker, { server, turn, budget, settings, watcher, access, cluster: view })
+    super(broker, { server, turn, budget, settings, watcher, access, directPorts, cluster: view })
     this.view = view
     this.#own = { broker, state: broker.feature(kafkaState) }
     const { peers } = this.#own.state

@@ -45,6 +45,8 @@ export class KafkaConnection extends PeerConnection {
   /** The client ids of its first Produce and its first Fetch. */
   producesAs: string | undefined
   fetchesAs: string | undefined
+  /** Whether the client gets the direct addresses of the brokers. */
+  isDirect = false
   readonly requests: RequestSplitter
   readonly #link: PeerLink
   readonly #sink: RequestSink

@@ -40,6 +40,7 @@ export class KafkaGateway implements Gateway {
       ...{ ...host, turn: given.turn, budget: given.budget, idleMsMax: IDLE_MS_MAX },
       serve: (link) =>
         new KafkaConnection(link, dispatcher, (connection) => {
+          connection.isDirect = given.directPorts?.has(connection.local.port) ?? false
           for (const feature of features) feature.connectionOpened?.(connection)
         }),
       onClosed: (connection) => {

@@ -91,6 +91,8 @@ export interface KafkaParts {
   readonly server: ServerAdmin
   readonly access: AccessControl
   readonly watcher?: CallWatcher
+  /** The ports whose clients get direct addresses. Default: none. */
+  readonly directPorts?: ReadonlySet<number>
 }
 
 /** What `LEADER_SERVICES` get. */

@@ -15,6 +15,11 @@ const settings = {
     { min: -1, max: 65_535 },
     'port of the broker for Kafka clients, usually 9092. Shards and replicas count on from it. 0: any free port. -1: none',
   ),
+  kafkaDirectPort: integer(
+    -1,
+    { min: -1, max: 65_535 },
+    'second port for Kafka clients in the network of the brokers. They get brokerIP1 and this port instead of advertisedKafkaAddress. Shards and replicas count on from it. 0: any free port. -1: none',
+  ),
   kafkaExpireExistingGroups: dynamic(
     flag(
       false,
@@ -91,6 +96,9 @@ export const kafka: Protocol<typeof settings> = {
     what: 'the listener for Kafka clients',
     portSetting: 'kafkaListenPort',
     addressSetting: 'advertisedKafkaAddress',
+    morePorts: [
+      { what: 'the direct listener for Kafka clients', setting: 'kafkaDirectPort', isDirect: true },
+    ],
     usual: { port: 9092, holders: 'another TernMQ or Kafka' },
     waitMsMax: 2000,
     shown: { separator: ',', hint: 'bootstrap.servers', logField: 'kafkaServers' },

@@ -50,7 +50,8 @@ export class KafkaService implements Service {
       return new ClusterGateway(context, {
         history,
         management,
-        own: endpointOf(port.address),
+        own: { ...endpointOf(port.address), ...(port.direct && { direct: port.direct }) },
+        directPorts: port.directPorts,
         settings,
         watcher,
       })

@@ -4,6 +4,8 @@ export interface ForwardedKafkaCall {
   readonly address: string
   /** The user who has logged in. Empty without users. */
   readonly user: string
+  /** Whether the client has connected to a `kafkaDirectPort`. Default: false. */
+  readonly isDirect?: boolean
   /** The whole frame. */
   readonly frame: Buffer
   /** How long the sender waits for the response. */

@@ -1,7 +1,13 @@
 import type { Endpoint } from '../../base/host.ts'
 
-/** A broker, with the address that Kafka clients get. */
-export interface KafkaNode extends Endpoint {
+/** The address that Kafka clients get for a broker. */
+export interface KafkaAddress extends Endpoint {
+  /** The address that clients of a `kafkaDirectPort` get instead. Omitted if the broker has no such port. */
+  readonly direct?: Endpoint
+}
+
+/** A broker, as Kafka clients know it. */
+export interface KafkaNode extends KafkaAddress {
   readonly id: number
   /** Whether it has all confirmed messages. */
   readonly isInSync: boolean

@@ -23,13 +23,14 @@ export function refuseAsFollower(): never {
 /** Passes a client's request to the leader. The result is in Kafka's format. */
 export const KAFKA_CALL: PeerCall<ForwardedKafkaCall, Buffer> = {
   code: RequestCode.TERN_FORWARD_KAFKA_CALL,
-  encode: ({ address, frame, timeoutMs, user }) => ({
-    extFields: { address, user, timeoutMs: String(timeoutMs) },
+  encode: ({ address, frame, isDirect, timeoutMs, user }) => ({
+    extFields: { address, user, timeoutMs: String(timeoutMs), ...(isDirect && { isDirect: 'true' }) },
     body: frame,
   }),
   decode: (request) => ({
     address: request.text('address'),
     user: request.optionalText('user') ?? '',
+    ...(request.optionalText('isDirect') === 'true' && { isDirect: true }),
     timeoutMs: request.integer('timeoutMs'),
     frame: request.body,
   }),

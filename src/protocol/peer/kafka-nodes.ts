@@ -9,7 +9,13 @@ export function encodeKafkaNodes({ leaderId, nodes, ownId }: KafkaNodes): Buffer
 }
 
 export function readKafkaNode(fields: JsonFields): KafkaNode {
-  return { ...readEndpoint(fields), id: fields.int32('id'), isInSync: fields.flag('isInSync') }
+  const direct = fields.optionalObject('direct')
+  return {
+    ...readEndpoint(fields),
+    ...(direct && { direct: readEndpoint(direct) }),
+    id: fields.int32('id'),
+    isInSync: fields.flag('isInSync'),
+  }
 }
 
 /** @throws MqError badBody */

@@ -139,7 +139,7 @@ export async function advertisedOf(machine: Host, config: Config, port: number):
  * An address of the machine is no default here: containers on two machines often have the same one.
  * But members that clients reach through loopback share a machine, and so the network of `dLegerPeers`.
  */
-function directHostOf(config: Config): string {
+export function directHostOf(config: Config): string {
   const { bindAddress, brokerIP1, dLegerSelfId, enableDLegerCommitLog } = config
   if (brokerIP1 !== '') return brokerIP1
   const isBesideOthers = enableDLegerCommitLog && isWildcard(bindAddress) && isLoopback(namedHost(config))

@@ -61,6 +61,12 @@ export function checkPorts(list: readonly Protocol[], config: Config, isSet: IsS
     const { mode, more, port } = listenerValues(protocol.listener, config)
     if (mode === 'required' && !hasMainPort(protocol)) claim(protocol.listener.portSetting, port)
     for (const each of more) claim(each.setting, each.port)
+    const direct = more.find(({ isDirect }) => isDirect)
+    if (direct && port < 0)
+      throw new MqError(
+        'badSetting',
+        `${direct.setting} is a second port: also set ${protocol.listener.portSetting}`,
+      )
   }
 }
 

@@ -23,6 +23,21 @@ function shardSettings(config: Config, shard: number): BrokerPlan['settings'] {
 }
 
 describe('the ports for Kafka clients', () => {
+  it('include a direct port for each broker, which a running one can get', () => {
+    const config = configOf({ kafkaListenPort: '9092', kafkaDirectPort: '19092' })
+    const plans = plansOf(config, { shards: 2, replicas: undefined })
+    assert.deepEqual(
+      plans.map(({ settings, update }) => [
+        settings.kafkaDirectPort,
+        Reflect.get(update.settings, 'kafkaDirectPort'),
+      ]),
+      [
+        ['19092', 19_092],
+        ['19093', 19_093],
+      ],
+    )
+  })
+
   it('count on through all shards', () => {
     const config = configOf({ kafkaListenPort: '9092', advertisedKafkaAddress: 'host:29092' })
     const plans = plansOf(config, { shards: 2, replicas: 2 }, [

@@ -37,11 +37,12 @@ export function orphanedPortsOf(
 export function rankedPortsOf(settings: Texts): Record<string, number | string> {
   const values: Record<string, number | string> = {}
   for (const listener of otherListeners) {
-    const { addressSetting = '', portSetting } = listener
+    const { addressSetting = '', morePorts = [], portSetting } = listener
     const [address, port] = [settings[addressSetting], Number(settings[portSetting] ?? -1)]
     if (!isRanked(listener) || port < 0) continue
     values[portSetting] = port
     if (address) values[addressSetting] = address
+    for (const { setting } of morePorts) if (settings[setting]) values[setting] = Number(settings[setting])
   }
   return values
 }

@@ -4,7 +4,7 @@ import type { ListenRequest, Sockets } from '../../gateways/contract/port.ts'
 import { hasMainPort } from '../../gateways/contract/protocol.ts'
 import { OwnCertificate } from '../../security/own-certificate.ts'
 import { securedNet } from '../../security/secured-net.ts'
-import { advertisedHost } from '../config/addresses.ts'
+import { advertisedHost, directHostOf } from '../config/addresses.ts'
 import { flagName } from '../config/config.ts'
 import { listenFor } from '../config/listening.ts'
 import { otherUseOf } from '../config/ports.ts'
@@ -30,6 +30,10 @@ export class ClientSockets implements Sockets {
 
   clientsHost(): string {
     return advertisedHost(this.#config)
+  }
+
+  directHost(): string {
+    return this.#config.advertisedAddress === '' ? this.clientsHost() : directHostOf(this.#config)
   }
 
   async listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener> {

@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Clock, Endpoint } from '../../../base/host.ts'
+import type { Clock } from '../../../base/host.ts'
 import { waitUntil } from '../../../base/wait-until.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
@@ -7,7 +7,7 @@ import { PeerRefusal } from '../../../cluster/peer-calls.ts'
 import { CLOSED_GROUPS } from '../../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'
-import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
+import type { KafkaAddress, KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
 import type { GroupView, KafkaCluster } from '../kafka-parts.ts'
 import { isAnnounced, topicOf } from '../kafka-topic.ts'
@@ -31,7 +31,7 @@ interface Parts {
   readonly broker: Broker
   readonly cluster: Cluster
   /** The address of this broker for Kafka clients. */
-  readonly own: Endpoint
+  readonly own: KafkaAddress
   readonly history: NodeHistory
 }
 

@@ -1,9 +1,9 @@
-import type { Clock, Endpoint, Logger } from '../../../base/host.ts'
+import type { Clock, Logger } from '../../../base/host.ts'
 import { endpointOf } from '../../../base/written/address.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import type { ClusterNode } from '../../../cluster/cluster-node.ts'
 import { followerIdOf } from '../../../cluster/raft/raft-peers.ts'
-import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
+import type { KafkaAddress, KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 
 /**
@@ -22,7 +22,7 @@ interface Parts {
   readonly heardMs: Map<string, number>
   readonly log: Logger
   /** The address of this member for Kafka clients. */
-  readonly own: Endpoint
+  readonly own: KafkaAddress
   readonly cluster: Pick<Cluster, 'nodes'>
 }
 
@@ -49,9 +49,12 @@ export class MemberNodes implements NodeSource {
       const { isInSync, isLeader, isRemoved, isSelf, ports } = member
       const id = idOf(member)
       if (isSelf) return [{ ...this.#parts.own, id, isInSync }]
-      const address = ports?.kafka?.address
+      const { address, directAddress } = ports?.kafka ?? {}
       const isListed = !leader || isLeader || (!isRemoved && this.#wasHeard(member))
-      return address && isListed ? [{ ...endpointOf(address), id, isInSync }] : []
+      if (!address || !isListed) return []
+      return [
+        { ...endpointOf(address), ...(directAddress && { direct: endpointOf(directAddress) }), id, isInSync },
+      ]
     })
     const leaderId = nodes.find(({ id }) => id === idOf(leader))?.id ?? -1
     const downIds = members

@@ -1,7 +1,6 @@
-import type { Endpoint } from '../../../base/host.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
-import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
+import type { KafkaAddress, KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import { kafkaState } from '../state/kafka-state.ts'
 import { MemberNodes } from './member-nodes.ts'
 import type { NodeSource } from './node-source.ts'
@@ -14,7 +13,7 @@ export class NodeHistory {
   readonly #sources = new WeakMap<Cluster, NodeSource>()
 
   /** @param own the address of this broker for Kafka clients */
-  sourceOf(broker: Broker, cluster: Cluster, own: Endpoint): NodeSource {
+  sourceOf(broker: Broker, cluster: Cluster, own: KafkaAddress): NodeSource {
     const { history, host, settings } = broker
     const { peers } = broker.feature(kafkaState)
     const parts = { ...host, peers, cluster, history, own, heardMs: this.#heardMs, former: this.#former }

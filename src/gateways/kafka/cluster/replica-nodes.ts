@@ -1,10 +1,15 @@
 import { crc32 } from 'node:zlib'
 import { messageOf } from '../../../base/errors.ts'
-import type { Clock, Endpoint, Logger } from '../../../base/host.ts'
+import type { Clock, Logger } from '../../../base/host.ts'
 import { endpointText } from '../../../base/written/address.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { PeerRefusal } from '../../../cluster/peer-calls.ts'
-import { type KafkaNode, type KafkaNodes, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
+import {
+  type KafkaAddress,
+  type KafkaNode,
+  type KafkaNodes,
+  NO_KAFKA_NODES,
+} from '../../../protocol/model/kafka-nodes.ts'
 import { KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
 import { LISTED_MS } from './member-nodes.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
@@ -24,7 +29,7 @@ interface Parts {
   readonly log: Logger
   readonly history: { readonly epoch: number }
   /** The address of this broker for Kafka clients. */
-  readonly own: Endpoint
+  readonly own: KafkaAddress
   readonly cluster: Pick<Cluster, 'calls' | 'leaderAddress' | 'nodes' | 'role' | 'slavesAtStart'>
 }
 

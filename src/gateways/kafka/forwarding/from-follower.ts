@@ -16,7 +16,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 export async function handleForwarded(
   { access, broker, budget, log, turn }: GatewayParts,
   sink: RequestSink,
-  { address, frame, timeoutMs, user }: ForwardedKafkaCall,
+  { address, frame, isDirect = false, timeoutMs, user }: ForwardedKafkaCall,
 ): Promise<Buffer> {
   const { clock } = broker.host
   const { ip: host, port } = remoteOf({ id: 0, address })
@@ -24,6 +24,7 @@ export async function handleForwarded(
   const link = { clock, turn, log, pool: budget.pool, limits: PEER_LIMITS, id: budget.nextId(), connection }
   const principal = access.authority?.principal(user)
   const served = new KafkaConnection({ ...link, onClosed: () => undefined }, sink, () => undefined, principal)
+  served.isDirect = isDirect
   try {
     return await inTime(clock, connection.exchange(frame), timeoutMs)
   } finally {

@@ -27,9 +27,9 @@ export function serveAtFollower(
   }
   const frame = Buffer.concat([Buffer.alloc(4), bytes])
   frame.writeInt32BE(bytes.length)
-  const { address, caller } = call.connection
+  const { address, caller, isDirect } = call.connection
   const timeoutMs = role === 'any' ? QUESTION_MS_MAX : CHANGE_MS_MAX
-  cluster.forward({ address, user: caller.user ?? '', frame, timeoutMs }).then(
+  cluster.forward({ address, user: caller.user ?? '', isDirect, frame, timeoutMs }).then(
     (response) => (response ? call.relay(response) : serveHere()),
     (error) => {
       log.warn(

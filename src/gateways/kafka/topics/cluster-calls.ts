@@ -1,4 +1,5 @@
 import { groupAccess } from '../../../auth/accesses.ts'
+import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import { authorizedOperations, clusterOperationsOf } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
@@ -93,6 +94,11 @@ function requireClusterId(parts: GatewayParts): string {
   )
 }
 
+/** Returns a broker with the address for this client. One without a direct port has only its advertised address. */
+export function nodeFor({ connection }: KafkaCaller, node: KafkaNode): KafkaNode {
+  return connection.isDirect ? { ...node, ...node.direct } : node
+}
+
 /** The leader, if clients can be given its address; else -1. */
 export function leaderIdOf({ leaderId, nodes }: KafkaCluster | GroupView): number {
   return nodes.some(({ id }) => id === leaderId) ? leaderId : -1
@@ -109,11 +115,15 @@ export function replicaIdsOf({ downIds = [], leaderId, nodes }: KafkaCluster | G
 }
 
 /** The coordinator is the leader of the group that owns the key's slot. */
-function coordinatorOf({ cluster, state: { slots } }: GatewayParts, id: string): Partial<ErrorFields> {
+function coordinatorOf(
+  { cluster, state: { slots } }: GatewayParts,
+  id: string,
+  caller: KafkaCaller,
+): Partial<ErrorFields> {
   const owner = slots.isDeclared ? slots.ownerOf(id) : ''
   const view = owner === '' ? undefined : cluster.viewOf(owner)
   const leader = view?.nodes.find(({ id }) => id === view.leaderId)
-  if (leader) return { ...leader, errorCode: ErrorCode.NONE }
+  if (leader) return { ...nodeFor(caller, leader), errorCode: ErrorCode.NONE }
   const errorMessage = view
     ? `${owner} has no leader with a Kafka port at present`
     : 'the coordinator is moving'
@@ -134,7 +144,7 @@ export function findCoordinatorHandler(parts: GatewayParts, stuck: StuckProducer
         errorMessage: `no permission for group ${key}`,
       }
     if (keyType === KeyType.TRANSACTION) stuck.noteSearch(key, caller.connection)
-    return coordinatorOf(parts, group ?? key)
+    return coordinatorOf(parts, group ?? key, caller)
   }
   return defineHandler({
     api: FindCoordinator,
@@ -167,7 +177,7 @@ export function describeClusterHandler(parts: GatewayParts): AnyHandler {
         ? {
             clusterId: requireClusterId(parts),
             controllerId: leaderIdOf(cluster),
-            brokers: cluster.nodes,
+            brokers: cluster.nodes.map((node) => nodeFor(call, node)),
             ...(includeOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
           }
         : {

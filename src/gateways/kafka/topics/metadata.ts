@@ -37,7 +37,7 @@ import { type KafkaTopic, topicNamesOf, topicOf } from '../kafka-topic.ts'
 import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic, isVisible } from '../partitions.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
-import { leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
+import { leaderIdOf, nodeFor, replicaIdsOf } from './cluster-calls.ts'
 import { clusterIdOf } from './cluster-id.ts'
 import { isBeyondReach } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
@@ -129,20 +129,23 @@ export function metadataHandler(parts: GatewayParts): AnyHandler {
       const entries = await lists.entriesOf(request, call)
       await topicsCommitted
       return {
-        ...responseOf(parts, entries),
-        ...(isForTool(request, call) && { brokers: runningNodesOf(parts.cluster) }),
+        ...responseOf(parts, entries, call),
+        ...(isForTool(request, call) && {
+          brokers: runningNodesOf(parts.cluster).map((node) => nodeFor(call, node)),
+        }),
         ...(request.includeClusterOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
       }
     },
-    refuse: ({ topics }, { errorCode }) =>
-      responseOf(parts, topics?.map((topic) => ({ ...topic, errorCode })) ?? []),
+    refuse: ({ topics }, { errorCode }, caller) =>
+      responseOf(parts, topics?.map((topic) => ({ ...topic, errorCode })) ?? [], caller),
   })
 }
 
-function responseOf(parts: GatewayParts, topics: Response['topics']): Response {
+function responseOf(parts: GatewayParts, topics: Response['topics'], caller: KafkaCaller): Response {
   const { cluster } = parts
   const clusterId = clusterIdOf(parts) ?? null
-  return { brokers: cluster.nodes, clusterId, controllerId: leaderIdOf(cluster), topics }
+  const brokers = cluster.nodes.map((node) => nodeFor(caller, node))
+  return { brokers, clusterId, controllerId: leaderIdOf(cluster), topics }
 }
 
 /**

@@ -34,6 +34,7 @@ export function portsJson({ grpc, kafka, ...later }: ReportedPorts): object {
     directGrpcAddress: grpc?.directAddress ?? '',
     hasGrpc: grpc?.servesRelayed ?? false,
     kafkaAddress: kafka?.address ?? '',
+    ...(kafka?.directAddress && { directKafkaAddress: kafka.directAddress }),
     ports: ports.length > 0 ? ports : undefined,
   }
 }
@@ -46,7 +47,11 @@ export function readPorts(report: JsonFields): ReportedPorts {
       directAddress: report.text('directGrpcAddress', ''),
       servesRelayed: report.flag('hasGrpc', false),
     },
-    kafka: { address: report.text('kafkaAddress', ''), directAddress: '', servesRelayed: false },
+    kafka: {
+      address: report.text('kafkaAddress', ''),
+      directAddress: report.text('directKafkaAddress', ''),
+      servesRelayed: false,
+    },
     ...Object.fromEntries(report.objects('ports', readPort)),
   }
 }
