@@ -1,4 +1,4 @@
-# A Raft group of three on one machine, each member with a NameServer (docs/operations/install.md):
+# A Raft group of three on one machine, each member with a NameServer and all protocols (docs/operations/install.md):
 #
 #     docker compose -f deploy/compose/group.yaml up
 #
@@ -8,8 +8,9 @@
 #   MQ_BIND    IPv4 address of this machine on which the ports are published. Default: 127.0.0.1.
 #              If it is set, clients need a user.
 #   MQ_HOST    name or address that clients connect to. Default: MQ_BIND. Set it if that is 0.0.0.0.
-#   MQ_NAMESRV_PORT_0, MQ_BROKER_PORT_0, MQ_GRPC_PORT_0, MQ_HTTP_PORT_0    the published ports of n0. n1 and n2
-#              have the same variables with _1 and _2.
+#   MQ_NAMESRV_PORT_0, MQ_BROKER_PORT_0, MQ_GRPC_PORT_0, MQ_HTTP_PORT_0, MQ_KAFKA_PORT_0, MQ_AMQP_PORT_0,
+#   MQ_AMQP_MANAGEMENT_PORT_0, MQ_MQTT_PORT_0, MQ_OPENWIRE_PORT_0, MQ_STOMP_PORT_0
+#              the published ports of n0. n1 and n2 have the same variables with _1 and _2.
 name: ternmq-group
 
 x-container: &container
@@ -27,6 +28,7 @@ x-member: &member
   command: >-
     start -c /etc/ternmq/secrets.conf --insecure-open
     ${MQ_BIND:+--authentication-enabled true --authorization-enabled true}
+  expose: ["9092", "5672", "15672", "1883", "61616", "61613"]
   restart: unless-stopped
   # a leader that stops passes requests on for up to 31 s
   stop_grace_period: 45s
@@ -38,6 +40,14 @@ x-settings: &settings
   NAMESRV_ADDR: n0:9876;n1:9876;n2:9876
   # clients in other containers use the NameServers n0:9877;n1:9877;n2:9877, which give them n0:10911 and so on
   TERNMQ_NAMESRV_DIRECT_PORT: "9877"
+  # likewise, Kafka clients in other containers use n0:19092,n1:19092,n2:19092
+  TERNMQ_KAFKA_DIRECT_PORT: "19092"
+  TERNMQ_KAFKA_LISTEN_PORT: "9092"
+  TERNMQ_AMQP_LISTEN_PORT: "5672"
+  TERNMQ_AMQP_MANAGEMENT_PORT: "15672"
+  TERNMQ_MQTT_LISTEN_PORT: "1883"
+  TERNMQ_OPENWIRE_LISTEN_PORT: "61616"
+  TERNMQ_STOMP_LISTEN_PORT: "61613"
   TERNMQ_AUTO_CREATE_TOPIC_ENABLE: "true"
 
 services:
@@ -58,10 +68,21 @@ services:
       TERNMQ_BROKER_IP1: n0
       TERNMQ_ADVERTISED_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_BROKER_PORT_0:-10911}
       TERNMQ_ADVERTISED_GRPC_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_GRPC_PORT_0:-8081}
+      TERNMQ_ADVERTISED_KAFKA_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_KAFKA_PORT_0:-9092}
+      TERNMQ_ADVERTISED_AMQP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_AMQP_PORT_0:-5672}
+      TERNMQ_ADVERTISED_MQTT_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_MQTT_PORT_0:-1883}
+      TERNMQ_ADVERTISED_OPENWIRE_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_OPENWIRE_PORT_0:-61616}
+      TERNMQ_ADVERTISED_STOMP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_STOMP_PORT_0:-61613}
     ports:
       - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_0:-9876}:9876
       - ${MQ_BIND:-127.0.0.1}:${MQ_BROKER_PORT_0:-10911}:10911
       - ${MQ_BIND:-127.0.0.1}:${MQ_GRPC_PORT_0:-8081}:8081
+      - ${MQ_BIND:-127.0.0.1}:${MQ_KAFKA_PORT_0:-9092}:9092
+      - ${MQ_BIND:-127.0.0.1}:${MQ_AMQP_PORT_0:-5672}:5672
+      - ${MQ_BIND:-127.0.0.1}:${MQ_AMQP_MANAGEMENT_PORT_0:-15672}:15672
+      - ${MQ_BIND:-127.0.0.1}:${MQ_MQTT_PORT_0:-1883}:1883
+      - ${MQ_BIND:-127.0.0.1}:${MQ_OPENWIRE_PORT_0:-61616}:61616
+      - ${MQ_BIND:-127.0.0.1}:${MQ_STOMP_PORT_0:-61613}:61613
       - 127.0.0.1:${MQ_HTTP_PORT_0:-8082}:8082
     volumes: ["n0:/data", "secrets:/etc/ternmq:ro"]
 
@@ -73,10 +94,21 @@ services:
       TERNMQ_BROKER_IP1: n1
       TERNMQ_ADVERTISED_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_BROKER_PORT_1:-10921}
       TERNMQ_ADVERTISED_GRPC_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_GRPC_PORT_1:-8091}
+      TERNMQ_ADVERTISED_KAFKA_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_KAFKA_PORT_1:-9093}
+      TERNMQ_ADVERTISED_AMQP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_AMQP_PORT_1:-5673}
+      TERNMQ_ADVERTISED_MQTT_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_MQTT_PORT_1:-1884}
+      TERNMQ_ADVERTISED_OPENWIRE_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_OPENWIRE_PORT_1:-61617}
+      TERNMQ_ADVERTISED_STOMP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_STOMP_PORT_1:-61612}
     ports:
       - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_1:-9886}:9876
       - ${MQ_BIND:-127.0.0.1}:${MQ_BROKER_PORT_1:-10921}:10911
       - ${MQ_BIND:-127.0.0.1}:${MQ_GRPC_PORT_1:-8091}:8081
+      - ${MQ_BIND:-127.0.0.1}:${MQ_KAFKA_PORT_1:-9093}:9092
+      - ${MQ_BIND:-127.0.0.1}:${MQ_AMQP_PORT_1:-5673}:5672
+      - ${MQ_BIND:-127.0.0.1}:${MQ_AMQP_MANAGEMENT_PORT_1:-15673}:15672
+      - ${MQ_BIND:-127.0.0.1}:${MQ_MQTT_PORT_1:-1884}:1883
+      - ${MQ_BIND:-127.0.0.1}:${MQ_OPENWIRE_PORT_1:-61617}:61616
+      - ${MQ_BIND:-127.0.0.1}:${MQ_STOMP_PORT_1:-61612}:61613
       - 127.0.0.1:${MQ_HTTP_PORT_1:-8092}:8082
     volumes: ["n1:/data", "secrets:/etc/ternmq:ro"]
 
@@ -88,10 +120,21 @@ services:
       TERNMQ_BROKER_IP1: n2
       TERNMQ_ADVERTISED_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_BROKER_PORT_2:-10931}
       TERNMQ_ADVERTISED_GRPC_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_GRPC_PORT_2:-8101}
+      TERNMQ_ADVERTISED_KAFKA_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_KAFKA_PORT_2:-9094}
+      TERNMQ_ADVERTISED_AMQP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_AMQP_PORT_2:-5674}
+      TERNMQ_ADVERTISED_MQTT_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_MQTT_PORT_2:-1885}
+      TERNMQ_ADVERTISED_OPENWIRE_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_OPENWIRE_PORT_2:-61618}
+      TERNMQ_ADVERTISED_STOMP_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_STOMP_PORT_2:-61611}
     ports:
       - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_2:-9896}:9876
       - ${MQ_BIND:-127.0.0.1}:${MQ_BROKER_PORT_2:-10931}:10911
       - ${MQ_BIND:-127.0.0.1}:${MQ_GRPC_PORT_2:-8101}:8081
+      - ${MQ_BIND:-127.0.0.1}:${MQ_KAFKA_PORT_2:-9094}:9092
+      - ${MQ_BIND:-127.0.0.1}:${MQ_AMQP_PORT_2:-5674}:5672
+      - ${MQ_BIND:-127.0.0.1}:${MQ_AMQP_MANAGEMENT_PORT_2:-15674}:15672
+      - ${MQ_BIND:-127.0.0.1}:${MQ_MQTT_PORT_2:-1885}:1883
+      - ${MQ_BIND:-127.0.0.1}:${MQ_OPENWIRE_PORT_2:-61618}:61616
+      - ${MQ_BIND:-127.0.0.1}:${MQ_STOMP_PORT_2:-61611}:61613
       - 127.0.0.1:${MQ_HTTP_PORT_2:-8102}:8082
     volumes: ["n2:/data", "secrets:/etc/ternmq:ro"]
 

@@ -31,8 +31,8 @@ ENV TERNMQ_BIND_ADDRESS=0.0.0.0 \
 # a number, so that Kubernetes can verify runAsNonRoot
 USER 10001:10001
 VOLUME /data
-# NameServer, broker, broker for old clients, gRPC, HTTP. For Kafka clients, set TERNMQ_KAFKA_LISTEN_PORT and publish it.
-# Each further shard has the next Kafka port: see deploy/compose/shards.yaml
+# NameServer, broker, broker for old clients, gRPC, HTTP. The other protocols are off until their ports are set,
+# as in deploy/compose/compose.yaml
 EXPOSE 9876 10911 10909 8081 8082
 
 # a recovery after a crash can take minutes

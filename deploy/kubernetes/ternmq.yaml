@@ -1,56 +1,69 @@
 # A Raft group of three, each member with a NameServer, for Kubernetes 1.28 or newer (docs/operations/install.md).
-# Set `image` below to the one that you have built, and create the Secret first:
+# Set `image` in a copy to the one that you have built, and create the Secret first:
 #
 #     node deploy/new-secrets.mjs secrets.conf
 #     kubectl create secret generic ternmq --from-file=secrets.conf
 #     kubectl apply -f deploy/kubernetes/ternmq.yaml
 #
-# Clients in the cluster use the NameServer ternmq:9876, and 5.x clients ternmq:8081.
+# Clients in the cluster use the Service ternmq, with the usual port of their protocol.
+# Generated from deploy/helm/ternmq by `node scripts/manifests.mjs`. The chart also has TLS and external access.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: "ternmq"
+  labels: { app.kubernetes.io/name: "ternmq" }
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: "ternmq" }
+---
 apiVersion: v1
 kind: Service
 metadata:
-  name: ternmq
-  labels: { app.kubernetes.io/name: ternmq }
+  name: "ternmq"
+  labels: { app.kubernetes.io/name: "ternmq" }
 spec:
-  selector: { app.kubernetes.io/name: ternmq }
+  selector: { app.kubernetes.io/name: "ternmq" }
   ports:
     - { name: namesrv, port: 9876, targetPort: namesrv }
     - { name: grpc, port: 8081, targetPort: grpc }
+    - { name: kafka, port: 9092, targetPort: kafka }
+    - { name: amqp, port: 5672, targetPort: amqp }
+    - { name: amqp-management, port: 15672, targetPort: amqp-management }
+    - { name: mqtt, port: 1883, targetPort: mqtt }
+    - { name: openwire, port: 61616, targetPort: openwire }
+    - { name: stomp, port: 61613, targetPort: stomp }
 ---
 # The names of the members: ternmq-0.ternmq-members and so on.
 apiVersion: v1
 kind: Service
 metadata:
   name: ternmq-members
-  labels: { app.kubernetes.io/name: ternmq }
+  labels: { app.kubernetes.io/name: "ternmq" }
 spec:
   clusterIP: None
   # no member is ready before they have found each other
   publishNotReadyAddresses: true
-  selector: { app.kubernetes.io/name: ternmq }
+  selector: { app.kubernetes.io/name: "ternmq" }
   ports:
     - { name: namesrv, port: 9876, targetPort: namesrv }
     - { name: broker, port: 10911, targetPort: broker }
     - { name: broker-fast, port: 10909, targetPort: broker-fast }
     - { name: grpc, port: 8081, targetPort: grpc }
+    - { name: kafka, port: 9092, targetPort: kafka }
+    - { name: amqp, port: 5672, targetPort: amqp }
+    - { name: amqp-management, port: 15672, targetPort: amqp-management }
+    - { name: mqtt, port: 1883, targetPort: mqtt }
+    - { name: openwire, port: 61616, targetPort: openwire }
+    - { name: stomp, port: 61613, targetPort: stomp }
     - { name: http, port: 8082, targetPort: http }
     - { name: raft, port: 40911, targetPort: raft }
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: ternmq
-  labels: { app.kubernetes.io/name: ternmq }
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app.kubernetes.io/name: ternmq }
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: ternmq
-  labels: { app.kubernetes.io/name: ternmq }
+  name: "ternmq"
+  labels: { app.kubernetes.io/name: "ternmq" }
 spec:
   serviceName: ternmq-members
   # the same as in TERNMQ_DLEGER_PEERS. docs/operations/raft.md describes how to change the members
@@ -62,10 +75,10 @@ spec:
   # Kubernetes ignore this for Parallel
   minReadySeconds: 30
   selector:
-    matchLabels: { app.kubernetes.io/name: ternmq }
+    matchLabels: { app.kubernetes.io/name: "ternmq" }
   template:
     metadata:
-      labels: { app.kubernetes.io/name: ternmq }
+      labels: { app.kubernetes.io/name: "ternmq" }
     spec:
       # a leader that stops passes requests on for up to 31 s, and a stop takes up to 10 s more
       terminationGracePeriodSeconds: 45
@@ -74,17 +87,17 @@ spec:
       automountServiceAccountToken: false
       affinity:
         podAntiAffinity:
-          # needs three nodes. Remove this part for a trial on one
+          # needs a node for each member. Remove this part for a trial on one
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
-                matchLabels: { app.kubernetes.io/name: ternmq }
+                matchLabels: { app.kubernetes.io/name: "ternmq" }
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
                 topologyKey: topology.kubernetes.io/zone
                 labelSelector:
-                  matchLabels: { app.kubernetes.io/name: ternmq }
+                  matchLabels: { app.kubernetes.io/name: "ternmq" }
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -95,7 +108,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: ternmq
-          image: registry.example.com/ternmq:0.12.0
+          image: "registry.example.com/ternmq:0.12.0"
           args: [start, -c, /etc/ternmq/secrets.conf]
           env:
             - name: POD_NAME
@@ -104,8 +117,8 @@ spec:
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }
             - name: NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
-            # Change cluster.local if your cluster has another domain. A pod finds its whole name in its own
-            # /etc/hosts. For a shorter one, DNS could still have the address of the pod before it.
+            # It ends with the domain of the cluster. A pod finds its whole name in its own /etc/hosts.
+            # For a shorter one, DNS could still have the address of the pod before it.
             - name: MEMBERS
               value: ternmq-members.$(NAMESPACE).svc.cluster.local
             - name: TERNMQ_BROKER_IP1
@@ -113,9 +126,6 @@ spec:
             # for the broker, and for the command line in its pod
             - name: NAMESRV_ADDR
               value: ternmq-0.$(MEMBERS):9876;ternmq-1.$(MEMBERS):9876;ternmq-2.$(MEMBERS):9876
-            # For Kafka clients, which bootstrap at ternmq-members:9092. Each further group has the next port of a pod.
-            # - name: TERNMQ_KAFKA_LISTEN_PORT
-            #   value: "9092"
             - name: TERNMQ_ENABLE_DLEGER_COMMIT_LOG
               value: "true"
             - name: TERNMQ_DLEGER_PEERS
@@ -126,11 +136,29 @@ spec:
               value: "true"
             - name: TERNMQ_AUTHORIZATION_ENABLED
               value: "true"
+            - name: TERNMQ_KAFKA_LISTEN_PORT
+              value: "9092"
+            - name: TERNMQ_AMQP_LISTEN_PORT
+              value: "5672"
+            - name: TERNMQ_AMQP_MANAGEMENT_PORT
+              value: "15672"
+            - name: TERNMQ_MQTT_LISTEN_PORT
+              value: "1883"
+            - name: TERNMQ_OPENWIRE_LISTEN_PORT
+              value: "61616"
+            - name: TERNMQ_STOMP_LISTEN_PORT
+              value: "61613"
           ports:
             - { name: namesrv, containerPort: 9876 }
             - { name: broker, containerPort: 10911 }
             - { name: broker-fast, containerPort: 10909 }
             - { name: grpc, containerPort: 8081 }
+            - { name: kafka, containerPort: 9092 }
+            - { name: amqp, containerPort: 5672 }
+            - { name: amqp-management, containerPort: 15672 }
+            - { name: mqtt, containerPort: 1883 }
+            - { name: openwire, containerPort: 61616 }
+            - { name: stomp, containerPort: 61613 }
             - { name: http, containerPort: 8082 }
             - { name: raft, containerPort: 40911 }
           # /healthz responds during a recovery and without a leader, so neither causes a restart
@@ -152,8 +180,11 @@ spec:
             failureThreshold: 3
           # no limit of CPU: a leader that is throttled for 0.8 s is replaced
           resources:
-            requests: { cpu: 500m, memory: 512Mi }
-            limits: { memory: 1Gi }
+            limits:
+              memory: 1Gi
+            requests:
+              cpu: 500m
+              memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -164,7 +195,7 @@ spec:
       volumes:
         - name: secrets
           secret:
-            secretName: ternmq
+            secretName: "ternmq"
             # 0440: the file belongs to root, and to fsGroup
             defaultMode: 288
             items: [{ key: secrets.conf, path: secrets.conf }]

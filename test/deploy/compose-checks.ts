@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { readFileSync, statSync } from 'node:fs'
 import { HUB } from '../faults/cluster/network.ts'
-import { kafkaUser } from '../harness/kafka-user.ts'
+import type { Addresses, Plan } from './clients/exchange.ts'
 import { ComposeProject } from './compose-project.ts'
 import { runImage } from './engine.ts'
 import { eventually, type Variables } from './programs.ts'
+import { addressesAt, checkProtocols } from './protocol-checks.ts'
 import type { Scene } from './scene.ts'
 import {
   type Access,
@@ -25,10 +26,29 @@ const MEMBERS = [0, 1, 2]
 
 /** Published ports that differ from those in the containers. The test has a network of its own. */
 function portsOf(index: number, suffix: string): Variables {
-  const names = ['MQ_NAMESRV_PORT', 'MQ_BROKER_PORT', 'MQ_GRPC_PORT', 'MQ_HTTP_PORT']
+  const names = [
+    'MQ_NAMESRV_PORT',
+    'MQ_BROKER_PORT',
+    'MQ_GRPC_PORT',
+    'MQ_HTTP_PORT',
+    'MQ_KAFKA_PORT',
+    'MQ_AMQP_PORT',
+    'MQ_AMQP_MANAGEMENT_PORT',
+    'MQ_MQTT_PORT',
+    'MQ_OPENWIRE_PORT',
+    'MQ_STOMP_PORT',
+  ]
   return Object.fromEntries(names.map((name, kind) => [name + suffix, String(22_000 + 100 * kind + index)]))
 }
 
+/** The addresses that follow from `portsOf`. */
+function publishedAt(host: string, index: number): Addresses {
+  const kinds = { namesrv: 0, grpc: 2, kafka: 4, amqp: 5, amqpManagement: 6, mqtt: 7, openwire: 8, stomp: 9 }
+  const ports = Object.entries(kinds).map(([name, kind]) => [name, 22_000 + 100 * kind + index])
+  return addressesAt(host, Object.fromEntries(ports))
+}
+
+const DIRECT_PORTS = { namesrv: 9877, kafka: 19_092 }
 const ONE_PORTS = portsOf(0, '')
 const GROUP_PORTS: Variables = Object.assign({}, ...MEMBERS.map((index) => portsOf(index, `_${index}`)))
 
@@ -49,6 +69,12 @@ export async function checkOneBroker(scene: Scene): Promise<void> {
     return 'remoting, gRPC, API, and doctor inside and outside'
   })
   await checkNeighbour(scene, ['broker'])
+  await checkBothSides(
+    scene,
+    { addresses: publishedAt('127.0.0.1', 0), kafkaBrokers: ['127.0.0.1:22400'] },
+    'broker',
+    ['broker:19092'],
+  )
   await lab.check('keeps messages and secrets over a restart', async () => {
     const secrets = readFileSync(project.secretsFile, 'utf8')
     assert.equal(statSync(project.secretsFile).mode & 0o777, 0o600)
@@ -66,16 +92,12 @@ export async function checkOneBroker(scene: Scene): Promise<void> {
 export async function checkShards(scene: Scene): Promise<void> {
   const project = await ComposeProject.up(scene, 'shards.yaml', {})
   await scene.lab.check('is closed to other machines', () => assertClosed(scene, project, 9876))
-  await scene.lab.check('serves Kafka clients at both shards', async () => {
+  await scene.lab.check('passes doctor', async () => {
     await checkDoctor(project, 'broker', { namesrv: '127.0.0.1:9876' })
-    const { admin, close } = await kafkaUser('127.0.0.1:9092')
-    const { brokers } = await admin.describeCluster().finally(close)
-    assert.deepEqual(
-      brokers.map(({ port }) => port),
-      [9092, 9093],
-    )
-    return 'KafkaJS, and doctor inside and outside'
+    return 'inside and outside'
   })
+  const outside = { addresses: addressesAt('127.0.0.1'), kafkaBrokers: ['127.0.0.1:9092', '127.0.0.1:9093'] }
+  await checkBothSides(scene, outside, 'broker', ['broker:19092', 'broker:19093'])
 }
 
 /** deploy/compose/group.yaml as on a laptop. */
@@ -113,6 +135,14 @@ export async function checkGroup(scene: Scene): Promise<void> {
     await checkDoctor(project, leader, access)
     return `${figures}; ${leader} is back with another address`
   })
+  // at two members, so that one is a follower
+  const kafkaBrokers = MEMBERS.map((index) => `127.0.0.1:${22_400 + index}`)
+  await checkBothSides(
+    scene,
+    { addresses: publishedAt('127.0.0.1', 1), kafkaBrokers },
+    'n2',
+    MEMBERS.map((index) => `n${index}:19092`),
+  )
   await checkOfficialClient(scene, access)
   await lab.check('stops cleanly', async () => {
     await project.stop()
@@ -129,21 +159,23 @@ export async function checkWithUsers(scene: Scene): Promise<void> {
       service: 'broker',
       env: { ...ONE_PORTS, MQ_BIND: '0.0.0.0', MQ_HOST: 'mq' },
       grpc: ['mq:22200'],
+      kafkaBrokers: ['mq:22400'],
     },
     {
       file: 'group.yaml',
       service: 'n0',
       env: { ...GROUP_PORTS, MQ_BIND: HUB.host },
       grpc: MEMBERS.map((index) => `${HUB.host}:${22_200 + index}`),
+      kafkaBrokers: MEMBERS.map((index) => `${HUB.host}:${22_400 + index}`),
     },
   ]
   const passwords = new Set<string>()
-  for (const { env, file, grpc, service } of scene.isShort ? cases.slice(0, 1) : cases) {
+  for (const { env, file, grpc, kafkaBrokers, service } of scene.isShort ? cases.slice(0, 1) : cases) {
+    site.name('mq', HUB.host)
+    const project = await ComposeProject.up(scene, file, env)
+    const { network } = await site.add(['other-machine'])
+    const access = { namesrv: `${HUB.host}:22000`, user: rootIn(project.secretsFile) }
     await lab.check(`${file} requires a user when other machines reach it`, async () => {
-      site.name('mq', HUB.host)
-      const project = await ComposeProject.up(scene, file, env)
-      const { network } = await site.add(['other-machine'])
-      const access = { namesrv: `${HUB.host}:22000`, user: rootIn(project.secretsFile) }
       await untilSuccess(() => ternmq(access, ['doctor'], network), 'doctor on another machine')
       await assertNeedsUser(() =>
         ternmq({ namesrv: access.namesrv }, ['message', 'send', TOPIC, 'hello'], network),
@@ -155,8 +187,30 @@ export async function checkWithUsers(scene: Scene): Promise<void> {
       passwords.add(access.user.secretKey)
       return `doctor passes as root; gRPC at ${grpc.join(' ')}`
     })
+    await checkProtocols(scene, {
+      where: `of ${file} on another machine`,
+      network,
+      addresses: publishedAt(HUB.host, 0),
+      kafkaBrokers,
+      user: access.user,
+    })
     await lab.cleanUp()
   }
+}
+
+/** Clients on the host use the published ports, and those in another container the name of a service. */
+async function checkBothSides(
+  scene: Scene,
+  onHost: Plan,
+  service: string,
+  kafkaBrokers: readonly string[],
+): Promise<void> {
+  const { network } = await scene.site.add(['application'])
+  await checkProtocols(
+    scene,
+    { where: 'on the host', ...onHost },
+    { where: 'in another container', network, addresses: addressesAt(service, DIRECT_PORTS), kafkaBrokers },
+  )
 }
 
 async function assertClosed({ site }: Scene, { services }: ComposeProject, port: number): Promise<string> {

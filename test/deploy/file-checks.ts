@@ -2,13 +2,11 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import type { Lab } from '../faults/lab.ts'
+import { KUBERNETES_MIN } from './chart.ts'
 import { composeConfig } from './compose-project.ts'
 import { MANIFESTS } from './manifests.ts'
 import { type Result, resultOf, stdoutOf } from './programs.ts'
 import type { Scene } from './scene.ts'
-
-/** The oldest version that the manifests are for. */
-const KUBERNETES_MIN = '1.28'
 
 interface Mistake {
   readonly right: string
@@ -68,7 +66,7 @@ export async function checkSchemas({ isShort, lab, packageDir }: Scene): Promise
     })
 }
 
-async function validate(path: string, version: string | undefined): Promise<Result> {
+export async function validate(path: string, version: string | undefined): Promise<Result> {
   const result = await resultOf([
     'kubernetes-validate',
     '--strict',

@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, statSync } from 'node:fs'
+import { copyFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { HUB } from '../faults/cluster/network.ts'
+import { render } from './chart.ts'
+import { Cluster } from './cluster.ts'
 import { untilStarted } from './engine.ts'
-import { MANIFESTS, type Manifests, readManifests } from './manifests.ts'
-import { Pod } from './pod.ts'
-import { run, until } from './programs.ts'
+import { MANIFESTS } from './manifests.ts'
+import { stdoutOf, until } from './programs.ts'
+import { addressesAt, checkProtocols } from './protocol-checks.ts'
 import type { Scene } from './scene.ts'
 import {
   type Access,
   assertNeedsUser,
   createTopic,
-  rootIn,
   sendByGrpc,
   Traffic,
   ternmq,
@@ -19,82 +19,13 @@ import {
   variablesOf,
 } from './traffic.ts'
 
-/** The pods of the StatefulSet, with its services. */
-class Cluster {
-  readonly pods: Pod[] = []
-  readonly claims: string[] = []
-  readonly manifests: Manifests
-  /** Has the keys of the Secret. */
-  readonly secretDir: string
-  readonly #scene: Scene
-  readonly #ready = new Set<Pod>()
-  #turn = 0
-
-  constructor(scene: Scene) {
-    this.#scene = scene
-    this.manifests = readManifests(join(scene.packageDir, MANIFESTS))
-    this.secretDir = scene.lab.newDir('secret')
-  }
-
-  /** Does what the first lines of the manifests say. The names of the pods do not resolve yet. */
-  async apply(): Promise<void> {
-    const { packageDir, site } = this.#scene
-    const { forClients, statefulSet } = this.manifests
-    await run([process.execPath, join(packageDir, 'deploy/new-secrets.mjs'), 'secrets.conf'], {
-      cwd: this.secretDir,
-    })
-    site.name(forClients.metadata.name, HUB.host)
-    for (const { port } of forClients.spec.ports)
-      await site.forward({ host: HUB.host, port }, () => {
-        const pod = [...this.#ready][this.#turn++ % this.#ready.size]
-        return pod && { host: pod.place.address, port }
-      })
-    for (let index = 0; index < statefulSet.spec.replicas; index++) {
-      const pod = await this.create(index)
-      if (statefulSet.spec.podManagementPolicy !== 'Parallel') await this.untilReady(pod)
-    }
-  }
-
-  /** Starts a pod, with a new volume if it has none. Until `untilReady`, DNS has the address of the one before it. */
-  async create(index: number): Promise<Pod> {
-    const claim = this.claims[index] ?? this.#scene.lab.newDir('claim')
-    if (this.claims[index] === undefined) mkdirSync(join(claim, 'lost+found'), 0o700)
-    this.claims[index] = claim
-    const secrets = { ternmq: this.secretDir }
-    const pod = await Pod.start(this.#scene, { manifests: this.manifests, index, claim, secrets })
-    this.pods[index] = pod
-    return pod
-  }
-
-  /** Lets DNS have the addresses of some pods, when the headless service would, and waits until they are ready. */
-  async untilReady(...pods: Pod[]): Promise<void> {
-    const publish = (pod: Pod): void => this.#scene.site.name(pod.dnsName, pod.place.address)
-    if (this.manifests.headless.spec.publishNotReadyAddresses) pods.forEach(publish)
-    for (const pod of pods) {
-      await until(() => pod.passes('readinessProbe'), `the readiness of ${pod.dnsName}`)
-      publish(pod)
-      this.#ready.add(pod)
-    }
-  }
-
-  async delete(index: number): Promise<void> {
-    const pod = this.pod(index)
-    this.#ready.delete(pod)
-    await pod.delete((await this.#scene.image()).stopSignal)
-  }
-
-  pod(index: number): Pod {
-    return this.pods[index] ?? assert.fail(`there is no pod ${index}`)
-  }
-}
-
 /** deploy/kubernetes/ternmq.yaml */
 export async function checkKubernetes(scene: Scene): Promise<void> {
   const { lab } = scene
-  const cluster = new Cluster(scene)
+  const cluster = new Cluster(scene, join(scene.packageDir, MANIFESTS))
   await cluster.apply()
   const host = cluster.manifests.forClients.metadata.name
-  const access = { namesrv: `${host}:9876`, user: rootIn(join(cluster.secretDir, 'secrets.conf')) }
+  const access = { namesrv: `${host}:9876`, user: cluster.root }
   await lab.check('waits for names that do not resolve yet', async () => {
     for (const pod of cluster.pods) {
       await until(() => pod.passes('startupProbe'), `the start of ${pod.dnsName}`)
@@ -126,6 +57,10 @@ export async function checkKubernetes(scene: Scene): Promise<void> {
       assert.equal(statSync(join(claim, 'store/auth/secret.key')).mode & 0o777, 0o600, 'mode of secret.key')
     return `${figures}; gRPC has the new addresses; fsGroup has left the files private`
   })
+  await checkProtocols(scene, {
+    ...{ where: 'in the cluster', addresses: addressesAt(host), user: access.user },
+    kafkaBrokers: cluster.pods.map(({ dnsName }) => `${dnsName}:9092`),
+  })
   if (scene.isShort) return
   await lab.check('replaces a volume, and the next pod may stop when that one is ready', async () => {
     const traffic = new Traffic(lab, access)
@@ -135,6 +70,86 @@ export async function checkKubernetes(scene: Scene): Promise<void> {
     await cluster.delete(0)
     return traffic.verify()
   })
+}
+
+/** Releases of the chart with external access, and with TLS. */
+export async function checkReleases(scene: Scene): Promise<void> {
+  const nodePorts = {
+    namesrv: 30_176,
+    grpc: 30_181,
+    kafka: 30_192,
+    amqp: 30_172,
+    amqpManagement: 30_173,
+    mqtt: 30_183,
+    openwire: 30_116,
+    stomp: 30_113,
+  }
+  const cases = [
+    {
+      type: 'NodePort',
+      host: 'node.example',
+      addresses: addressesAt('node.example', nodePorts),
+      kafkaOf: (index: number) => `node.example:30${index}92`,
+    },
+    {
+      type: 'LoadBalancer',
+      host: 'mq-{index}.example',
+      addresses: addressesAt('mq-1.example'),
+      kafkaOf: (index: number) => `mq-${index}.example:9092`,
+    },
+  ]
+  for (const { addresses, host, kafkaOf, type } of scene.isShort ? cases.slice(0, 1) : cases) {
+    const cluster = new Cluster(scene, await render(scene, 'mq', { external: { enabled: true, type, host } }))
+    await cluster.apply()
+    await cluster.expose(host)
+    await cluster.untilReady(...cluster.pods)
+    const { pods, root: user } = cluster
+    if (!scene.isShort)
+      await scene.lab.check(`passes doctor with a ${type}`, async () => {
+        const inner = cluster.manifests.forClients.spec.ports.find(({ port }) => port === 9876)
+        assert.equal(inner?.targetPort, 'namesrv-direct')
+        await checkDoctor(cluster, { namesrv: addresses.namesrv, user })
+        return 'outside, and in a pod'
+      })
+    await checkProtocols(
+      scene,
+      { where: `through a ${type}`, user, addresses, kafkaBrokers: [...pods.keys()].map(kafkaOf) },
+      {
+        where: `in a cluster with a ${type}`,
+        user,
+        addresses: addressesAt('mq'),
+        kafkaBrokers: pods.map(({ dnsName }) => `${dnsName}:19092`),
+      },
+    )
+    await scene.lab.cleanUp()
+  }
+  if (!scene.isShort) await scene.lab.check('enforces TLS', () => assertTls(scene))
+}
+
+async function assertTls(scene: Scene): Promise<string> {
+  const cluster = new Cluster(scene, await render(scene, 'mq', { tls: { secretName: 'mq', enforced: true } }))
+  const folder = join(scene.lab.newDir('certificate'), 'tls')
+  const hosts = [0, 1, 2].map((index) => `mq-${index}.mq-members.shop.svc.cluster.local`)
+  stdoutOf(
+    await ternmq({ namesrv: 'mq:9876' }, ['tls', 'create', folder, '--host', hosts.join()]),
+    'tls create',
+  )
+  for (const [key, file] of Object.entries({
+    'tls.crt': 'server.pem',
+    'tls.key': 'server.key',
+    'ca.crt': 'ca.pem',
+  }))
+    copyFileSync(join(folder, file), join(cluster.secretDir, key))
+  await cluster.apply()
+  await cluster.untilReady(...cluster.pods)
+  const doctor = ['ternmq', 'doctor', '--expect', '3']
+  await untilSuccess(
+    () => cluster.pod(0).container.exec(doctor, variablesOf(cluster.root)),
+    'doctor in a pod',
+  )
+  const plain = await ternmq({ namesrv: 'mq:9876', user: cluster.root }, ['topic', 'list'])
+  assert.equal(plain.status, 1, plain.output)
+  return 'doctor passes in a pod, and a plain client fails'
 }
 
 async function restart(cluster: Cluster, index: number): Promise<void> {

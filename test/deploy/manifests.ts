@@ -70,10 +70,15 @@ export type StatefulSet = Resource<
 export type Service = Resource<
   'Service',
   {
+    readonly type?: string
     readonly clusterIP?: string
     readonly publishNotReadyAddresses?: boolean
     readonly selector: Labels
-    readonly ports: readonly { readonly port: number; readonly targetPort: string }[]
+    readonly ports: readonly {
+      readonly port: number
+      readonly targetPort: string
+      readonly nodePort?: number
+    }[]
   }
 >
 
@@ -87,6 +92,9 @@ export interface Manifests {
   /** The service for the names of the pods. */
   readonly headless: Service
   readonly forClients: Service
+  /** For clients outside of the cluster: one for each pod, or none. */
+  readonly external: readonly Service[]
+  readonly budget: Budget
 }
 
 /** Reads the manifests, and checks what their schemas cannot: that they refer to each other. */
@@ -96,17 +104,22 @@ export function readManifests(file: string): Manifests {
   )
   const statefulSet = all.find((each) => each.kind === 'StatefulSet') ?? assert.fail('no StatefulSet')
   const budget = all.find((each) => each.kind === 'PodDisruptionBudget') ?? assert.fail('no budget')
-  const services = all.filter((each) => each.kind === 'Service')
+  const allServices = all.filter((each) => each.kind === 'Service')
+  const services = allServices.filter(({ spec }) => !spec.type)
+  const external = allServices.filter(({ spec }) => spec.type)
   const { replicas, serviceName, template } = statefulSet.spec
   for (const selector of [budget.spec.selector.matchLabels, ...services.map(({ spec }) => spec.selector)])
     assert.deepEqual(selector, template.metadata.labels)
   assert.ok(budget.spec.maxUnavailable < replicas / 2, 'the budget keeps a majority')
-  for (const { port, targetPort } of services.flatMap(({ spec }) => spec.ports))
-    assert.equal(portOf(template.spec.containers[0], targetPort), port)
+  for (const { port, targetPort } of allServices.flatMap(({ spec }) => spec.ports))
+    assert.ok(
+      portOf(template.spec.containers[0], targetPort) === port || targetPort.endsWith('-direct'),
+      targetPort,
+    )
   const headless = services.find(({ metadata }) => metadata.name === serviceName) ?? assert.fail(serviceName)
   assert.equal(headless.spec.clusterIP, 'None')
   const forClients = services.find((each) => each !== headless) ?? assert.fail('no service for clients')
-  return { statefulSet, headless, forClients }
+  return { statefulSet, headless, forClients, external, budget }
 }
 
 export function portOf({ ports }: ContainerSpec, name: string): number {

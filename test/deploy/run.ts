@@ -10,12 +10,14 @@ import { Lab } from '../faults/lab.ts'
 import { missingOf } from '../faults/tool.ts'
 import { runInNamespaces } from '../harness/namespaces.ts'
 import { exitAfterReport, print, type Report, runSuite } from '../harness/report.ts'
+import { checkChart } from './chart-checks.ts'
 import { checkGroup, checkOneBroker, checkShards, checkWithUsers } from './compose-checks.ts'
 import { checkClone, checkContainer } from './container-checks.ts'
 import { checkSchemas } from './file-checks.ts'
 import { type Image, ImageBuild } from './image.ts'
-import { checkKubernetes } from './kubernetes-checks.ts'
+import { checkKubernetes, checkReleases } from './kubernetes-checks.ts'
 import { composeCommand, firstWorking, run } from './programs.ts'
+import { javaClientJars } from './protocol-checks.ts'
 import type { Scene } from './scene.ts'
 import { Site } from './site.ts'
 import { checkSystemd } from './systemd-checks.ts'
@@ -23,6 +25,7 @@ import { checkSystemd } from './systemd-checks.ts'
 /** Programs that some parts require: whether each is there, and how to get it. */
 const tools = {
   compose: [composeCommand, 'docker compose 2 or newer (Docker, or docker-compose of conda-forge)'],
+  helm: [() => firstWorking([['helm']], ['version']), 'helm (kubernetes-helm of conda-forge)'],
   schemas: [
     () => firstWorking([['kubernetes-validate']], ['--version']),
     'kubernetes-validate (pip install kubernetes-validate)',
@@ -47,24 +50,26 @@ const parts: readonly Part[] = [
     needs: ['compose', 'schemas'],
     check: checkSchemas,
   },
+  { name: 'chart', about: 'the files of the Helm chart', needs: ['helm', 'schemas'], check: checkChart },
   { name: 'container', about: 'the Dockerfile in the package', needs: [], check: checkContainer },
   { name: 'clone', about: 'the Dockerfile in this clone, with npm ci', needs: [], check: checkClone },
   { name: 'compose', about: 'compose.yaml', needs: ['compose'], check: checkOneBroker },
   { name: 'group', about: 'group.yaml, with a killed leader', needs: ['compose'], check: checkGroup },
-  { name: 'shards', about: 'shards.yaml, with a Kafka client', needs: ['compose'], check: checkShards },
+  { name: 'shards', about: 'shards.yaml', needs: ['compose'], check: checkShards },
   { name: 'users', about: 'the compose files for other machines', needs: ['compose'], check: checkWithUsers },
   { name: 'kubernetes', about: 'three pods, with a rolling restart', needs: [], check: checkKubernetes },
+  { name: 'helm', about: 'the chart with external access and TLS', needs: ['helm'], check: checkReleases },
   { name: 'systemd', about: 'the unit', needs: ['systemd'], check: checkSystemd },
 ]
 
 const help = `npm run test:deploy -- [options]
-  --short       without clone, shards and the client for Java, and with fewer cases
+  --short       without clone, shards and the clients for Java, and with fewer cases
   --only a,b    run only these parts
   --keep        keep images, stores and logs also if all checks pass
 
 ${parts.map(({ about, name }) => `  ${name.padEnd(12)}${about}`).join('\n')}
 
-Requires Linux, root, util-linux, iproute2, the npm registry, and:
+Requires Linux, root, util-linux, iproute2, git, the npm registry, and:
 ${Object.values(tools)
   .map(([, text]) => `  ${text}\n`)
   .join('')}  JDK 17 and Maven, except with --short
@@ -100,6 +105,7 @@ async function enter(): Promise<void> {
   ]
   if (missing.length > 0) throw new Error(`missing ${missing.join(', ')}`)
   if (!values.short && (names.includes('compose') || names.includes('group'))) await buildJavaClient()
+  if (!values.short) await javaClientJars()
   // see WITH_REGISTRY
   process.exitCode = await runInNamespaces(import.meta.url, {
     descriptors: [openSync('/proc/self/ns/net', 'r')],

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { appendFileSync, chmodSync, chownSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { BASE_PATH, makeBaseImage } from './base-image.ts'
 import { Container } from './container.ts'
@@ -7,9 +9,10 @@ import { untilStarted } from './engine.ts'
 import { checkFile } from './file-checks.ts'
 import { environmentOf, pairOf, userOf } from './image.ts'
 import { type Result, resultOf, run, stdoutOf, WITH_REGISTRY } from './programs.ts'
+import { addressesAt, checkProtocols, USUAL_PORTS } from './protocol-checks.ts'
 import type { Scene } from './scene.ts'
 import { WITH_NAMES_OF_MACHINE } from './site.ts'
-import { createTopic, rootIn, Traffic, ternmq, untilSuccess } from './traffic.ts'
+import { rootIn, ternmq, untilSuccess } from './traffic.ts'
 
 const PACKAGE = 'opt/ternmq/node_modules/ternmq'
 
@@ -43,31 +46,43 @@ export async function checkSystemd(scene: Scene): Promise<void> {
   const stop = (service: Container): Promise<void> =>
     service.stop('SIGTERM', Number(setting('TimeoutStopSec')) * 1000)
 
+  const local = await start()
   await lab.check('runs as its user, for this machine only, and survives a reload', async () => {
     assert.notEqual(user.uid, 0)
-    const service = await start()
-    assert.match((await ternmq({ namesrv: `${address}:9876` }, ['topic', 'list'])).output, /refused/i)
-    stdoutOf(await service.exec(setting('ExecReload').replace('$MAINPID', '1').split(' ')), 'ExecReload')
+    for (const port of Object.values(USUAL_PORTS))
+      await assert.rejects(once(connect(port, address), 'connect'), { code: 'ECONNREFUSED' })
+    stdoutOf(await local.exec(setting('ExecReload').replace('$MAINPID', '1').split(' ')), 'ExecReload')
     await untilSuccess(() => ternmq({ namesrv: '127.0.0.1:9876' }, ['doctor'], network), 'doctor')
-    service.assertNoWarning()
-    await stop(service)
-    return `user ${user.uid}, doctor passes, exit code 0`
+    local.assertNoWarning()
+    return `user ${user.uid}, doctor passes`
   })
-  if (scene.isShort) return
-  await lab.check('serves other machines as broker.conf describes', async () => {
-    const settings = join(root, 'etc/ternmq/broker.conf')
-    const secrets = join(lab.newDir('secrets'), 'secrets.conf')
-    await run([process.execPath, join(root, PACKAGE, 'deploy/new-secrets.mjs'), secrets])
-    const text = readFileSync(settings, 'utf8')
-    writeFileSync(settings, text.replace(/^#(?=\w+=)/gm, '').replace('10.0.0.1', address))
-    appendFileSync(settings, readFileSync(secrets))
-    const service = await start()
-    const access = { namesrv: `${address}:9876`, user: rootIn(secrets) }
-    await createTopic(access)
-    const figures = await new Traffic(lab, access).verify()
-    await stop(service)
-    return figures
+  await checkProtocols(scene, {
+    where: 'on its machine',
+    network,
+    addresses: addressesAt('127.0.0.1'),
+    kafkaBrokers: ['127.0.0.1:9092'],
   })
+  await stop(local)
+  const secrets = await openToOthers(scene, root, address)
+  const open = await start()
+  await checkProtocols(scene, {
+    where: 'on another machine, as broker.conf describes',
+    addresses: addressesAt(address),
+    kafkaBrokers: [`${address}:9092`],
+    user: rootIn(secrets),
+  })
+  await stop(open)
+}
+
+/** Follows the comment in broker.conf. @returns the path of the secrets */
+async function openToOthers({ lab }: Scene, root: string, address: string): Promise<string> {
+  const settings = join(root, 'etc/ternmq/broker.conf')
+  const secrets = join(lab.newDir('secrets'), 'secrets.conf')
+  await run([process.execPath, join(root, PACKAGE, 'deploy/new-secrets.mjs'), secrets])
+  const text = readFileSync(settings, 'utf8')
+  writeFileSync(settings, text.replace(/^#(?=\w+=)/gm, '').replace('10.0.0.1', address))
+  appendFileSync(settings, readFileSync(secrets))
+  return secrets
 }
 
 /** @returns the path of the unit */

@@ -107,7 +107,7 @@ export async function sendByGrpcAt(at: Endpoint, user: Credentials | undefined):
   assertStatus((await withGrpc(at, user, (client) => client.ask('SendMessage', { messages }))).status, 'OK')
 }
 
-async function withGrpc<T>(
+export async function withGrpc<T>(
   at: Endpoint,
   user: Credentials | undefined,
   work: (client: TestGrpcClient) => Promise<T>,
