@@ -1,6 +1,7 @@
-// Is the second start of the executable at most 1.2 times as slow as that of the package? It should take about 20 ms
+// Is the second start of the executable at most 1.2 times as slow as that of the package? Estimate: 20 ms
 // more, to check its unpacked files. Measures from exec to the first output, in alternating runs. Run
-// `npm run executable` first. --node is the Node.js for the package, by default that of this bench.
+// `npm run executable` first. --node is the Node.js for the package, by default that of this bench. Build
+// the package with the same one, or it has no valid code cache.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
