@@ -12,6 +12,7 @@ const PARTS = {
   otlp: 'dist/server/http/otlp-code.js',
   raft: 'dist/cluster/raft/running-member.js',
   tier: 'dist/server/system/tier-code.js',
+  trends: 'dist/monitoring/trends/trend-code.js',
   ...Object.fromEntries(
     readdirSync('src/gateways')
       .filter((name) => existsSync(`src/gateways/${name}/gateway-code.ts`))

@@ -20,6 +20,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_IMPORT_DEVICES',
   ],
   'test/e2e/alerts.sweep.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
+  'test/e2e/trends.test.ts': ['TERN_GET_TREND', 'TERN_GET_QUEUE_TREND'],
   'test/e2e/tier-reports.test.ts': ['TERN_CHECK_TIER'],
   'test/e2e/lite-topics.test.ts': [
     'POP_LITE_MESSAGE',

@@ -119,6 +119,10 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/alert-verbs.ts')).alertVerbs,
   },
   {
+    words: ['broker', 'topic', 'group', 'queue'],
+    load: async () => (await import('./verbs/trend-verbs.ts')).trendVerbs,
+  },
+  {
     words: ['cluster'],
     load: async () => (await import('./verbs/cluster-verbs.ts')).clusterVerbs,
   },

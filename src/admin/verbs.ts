@@ -51,6 +51,7 @@ import { topicVerbs } from './verbs/topic-verbs.ts'
 import { topologyVerbs } from './verbs/topology-verbs.ts'
 import { traceVerbs } from './verbs/trace-verbs.ts'
 import { transactionVerbs } from './verbs/transaction-verbs.ts'
+import { trendVerbs } from './verbs/trend-verbs.ts'
 import { upgradeVerbs } from './verbs/upgrade-verb.ts'
 import { vhostVerbs } from './verbs/vhost-verbs.ts'
 import { watchVerbs } from './verbs/watch-verbs.ts'
@@ -73,6 +74,7 @@ export const verbs: readonly Verb[] = [
   ...memberVerbs,
   ...historyVerbs,
   ...alertVerbs,
+  ...trendVerbs,
   ...clusterVerbs,
   ...upgradeVerbs,
   ...resolveVerbs,

@@ -68,6 +68,7 @@ import { Confirmations } from './replication/confirmations.ts'
 import { LogTakeover } from './replication/log-takeover.ts'
 import type { Replication } from './replication/replication.ts'
 import { TableCopies } from './replication/table-copies.ts'
+import type { Trends } from './reports/trends.ts'
 import { refuseLostPolicies } from './retention/lost-policies.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
@@ -182,6 +183,8 @@ export class Broker extends Lifecycle {
   readonly lite: LiteTopics
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
+  /** Set if the process records a history of figures. */
+  trends: Trends | undefined
   /** Set if the broker has a bucket. */
   tiering: Tiering | undefined
   /** The metrics of the protocols that serve this broker. */

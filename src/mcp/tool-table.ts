@@ -23,6 +23,8 @@ const paged = (about: string): ToolTerms => ({ about, paging: 'own' })
 
 const byLag: Partial<ToolTerms> = { rank: ({ lag }) => Number(lag ?? 0) }
 
+const newestFirst: Partial<ToolTerms> = { rank: ({ at }) => Date.parse(String(at)) }
+
 /**
  * The tools, by the words of their verbs. Each description costs a model's attention, so verbs that repeat
  * others are left out, and so are those that stream (`tail`, `message export`).
@@ -47,6 +49,10 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     'The connected members of one group with their lag and filters. Shows which are slow, and whose subscriptions contradict each other.',
     byLag,
   ),
+  'group history': list(
+    'Past rates and lag of one group, newest first, and when its backlog is gone.',
+    newestFirst,
+  ),
   'group config': list(
     'The settings of one group on each broker, such as whether it may consume, and its retries.',
   ),
@@ -55,6 +61,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     byLag,
   ),
   'topic describe': list('The settings of one topic, such as its retention and compaction.'),
+  'topic history': list('Past rates, lag and size of one topic, newest first.', newestFirst),
   'topic status': list(
     'The first and last offset of each queue of one topic, and the time of its last message.',
   ),
@@ -94,6 +101,10 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'cluster operations': list('Drains and other changes of the cluster: progress, and what they wait for.'),
   'broker summary': list('All brokers with role, version, rates and disk usage, also those that are down.'),
   'broker replication': list('How far each slave or member of a Raft group is behind its master or leader.'),
+  'broker history': list(
+    'Past rates, lag and disk usage, newest first, and when a disk is full.',
+    newestFirst,
+  ),
   'broker config': list('The settings of brokers. Give name for one setting.'),
   'broker audit': list(
     'The audit log, newest first: who changed something or read message bodies, and from where.',
@@ -116,6 +127,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'queue list': paged(
     'AMQP queues with their ready and unacknowledged messages, consumers and arguments. Sort by ready to find backlogs.',
   ),
+  'queue history': list('Past rates and length of one AMQP queue, newest first.', newestFirst),
   'queue consumers': paged('The consumers of one AMQP queue.'),
   'queue browse': paged('The ready messages of one AMQP queue. It consumes nothing.'),
   'exchange list': paged('AMQP exchanges with their types.'),

@@ -11,6 +11,7 @@ import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
 import { clusterTasks } from './cluster-tasks.ts'
 import { firstStart } from './first-start.ts'
+import { historyTasks } from './history-tasks.ts'
 import { incidentTasks } from './incident-tasks.ts'
 import { kafkaTasks } from './kafka-tasks.ts'
 import { mqttTasks } from './mqtt-tasks.ts'
@@ -31,6 +32,7 @@ const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
     ...amqpTasks,
     ...schemaTasks,
     ...mqttTasks,
+    ...historyTasks,
     ...clusterTasks,
     ...allPages,
     ...pictures,

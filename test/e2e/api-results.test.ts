@@ -135,10 +135,12 @@ const SETTINGS = {
   transactionCheckMax: '1',
   transactionCheckInterval: '100',
   transactionTimeOut: '1',
+  alertAfterMs: '0',
+  alertCheckIntervalMs: '200',
 }
 
 it('the OpenAPI document describes the result of each offered verb', async (t) => {
-  const system = await TestSystem.start(t, { settings: SETTINGS })
+  const system = await TestSystem.start(t, { settings: SETTINGS, isWatched: true })
   const client = await system.client(ROOT)
   const call = callerOf(client)
   const [topic, group, broker] = ['orders', 'billing', 'broker-a']
@@ -216,6 +218,7 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
       'message explain': [place],
       'message browse': [{ topic, max: 1, oldestFirst: true }],
       'broker list': [{}, { more: true }],
+      'broker alerts': [{ past: true }],
       'trace show': [{ id }],
       'mqtt tail': [],
       tail: [{ topic, from: 'now-1h', max: 1 }],
@@ -232,6 +235,8 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
       action: 'Pub',
     }
     await first('trace show', { id })
+    await first('broker alerts')
+    await first('queue history', { queue })
     await first('transaction parked')
     for (const { options, words } of offers.filter(({ changes }) => !changes)) {
       const required = Object.keys(options).filter((name) => options[name]?.isRequired)

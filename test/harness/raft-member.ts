@@ -10,7 +10,7 @@ import type { Broker } from '#ternmq/broker/broker.ts'
 import type { Protocol } from '#ternmq/gateways/contract/protocol.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
-import { System } from '#ternmq/server/system/system.ts'
+import { System, type SystemOptions } from '#ternmq/server/system/system.ts'
 import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { WrappedConnection } from '#ternmq/transport/wrapped-connection.ts'
@@ -32,7 +32,7 @@ export class RaftMember {
   /** Replaces the machine's clock and `aheadMs`, from its next start on. */
   clock: Clock | undefined
   /** What its process runs, from its next start on. */
-  runs = { hasNamesrv: false, hasBroker: true }
+  runs: Pick<SystemOptions, 'hasNamesrv' | 'hasBroker' | 'hasTrends'> = { hasNamesrv: false, hasBroker: true }
   /** The address that the other end of each connection seems to have, from its next start on. Default: loopback. */
   peerHost: string | undefined
   #plug = new Plug()

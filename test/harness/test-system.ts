@@ -36,6 +36,8 @@ export class FaultLog {
 export interface TestSystemOptions {
   /** Uses a temporary directory instead of a disk in memory. */
   readonly onDisk?: boolean
+  /** Whether the brokers check for alerts and record their history, as real ones do. Default: false. */
+  readonly isWatched?: boolean
   /** Protocols besides the built-in ones. */
   readonly moreProtocols?: readonly Protocol[]
   /** Clock of the brokers. Default: that of this machine. */
@@ -69,6 +71,7 @@ export class TestSystem {
   #namesrvSystem: System | undefined
   #brokerSystem: System | undefined
   #brokerPort = 0
+  #isWatched = false
   #slavePort = 0
   readonly #stops: (() => Promise<void>)[] = []
 
@@ -104,6 +107,7 @@ export class TestSystem {
     t: TestContext,
     {
       clock = new RealClock(),
+      isWatched = false,
       moreProtocols = [],
       onDisk = false,
       openBucket,
@@ -124,6 +128,7 @@ export class TestSystem {
       },
       { clock, moreProtocols, openBucket },
     )
+    system.#isWatched = isWatched
     t.after(async () => {
       await Promise.all(system.clients.map((client) => client.close({ drainMs: 1000 })))
       await Promise.all(system.#stops.map((stop) => stop()))
@@ -255,7 +260,12 @@ export class TestSystem {
     const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
     const config = await loadConfig(this.#host, { ...line, moreProtocols: this.#moreProtocols })
     const isBroker = part === 'broker'
-    const parts = { hasNamesrv: !isBroker, hasBroker: isBroker }
+    const parts = {
+      hasNamesrv: !isBroker,
+      hasBroker: isBroker,
+      hasAlerts: this.#isWatched,
+      hasTrends: this.#isWatched,
+    }
     // a NameServer would drop its brokers as silent when a test advances the clock
     const host = isBroker ? this.#host : { ...this.#host, clock: new RealClock() }
     const system = new System({ host, config, processId: process.pid, ...parts })

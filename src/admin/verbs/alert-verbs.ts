@@ -2,7 +2,7 @@ import { type AlertList, decodeAlertList } from '../../protocol/body/alerts.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { askAll, listOfAll } from '../cluster/ask-all.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { integer } from '../option.ts'
+import { flag, integer } from '../option.ts'
 import { counted, timeCells } from '../output/rows.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 import { brokersOf, impatient } from './history-verbs.ts'
@@ -14,26 +14,37 @@ const alerts = verb('broker', 'alerts', {
   about: 'show the open alerts of brokers, the oldest first',
   empty: 'No alert is open.',
   needs,
-  options: { max: integer(1000, { min: 1, max: 10_000 }, 'maximum number of alerts per broker'), ...choice },
-  async run(given, { max, ...chosen }) {
+  options: {
+    max: integer(1000, { min: 1, max: 10_000 }, 'maximum number of alerts per broker'),
+    past: flag('also those that have ended in the last 7 days'),
+    ...choice,
+  },
+  async run(given, { max, past, ...chosen }) {
     const context = impatient(given)
     const { failure, items } = await listOfAll(context, await brokersOf(context, chosen), async (server) => {
-      const list = await alertsAt(context.cluster, server.address, max)
+      const list = await alertsAt(context.cluster, server.address, max, past)
       const name = `${server.brokerName} at ${server.address}`
       if (list.failure !== undefined) context.warn(`the last delivery of ${name} has failed: ${list.failure}`)
       if (list.count > max) context.warn(`${name} has ${list.count} open alerts. Use --max`)
       return list.alerts.map((alert) => ({ ...alert, ...server, hasWebhook: list.hasWebhook }))
     })
-    const rows = items
+    // replicas have copies of the alerts of their leader, and see their ends later
+    const byKey = new Map(
+      items
+        .sort((one, other) => (other.endedMs ?? 0) - (one.endedMs ?? 0))
+        .map((item) => [`${item.brokerName} ${item.kind} ${item.sinceMs} ${item.subject}`, item]),
+    )
+    const rows = [...byKey.values()]
       .sort((one, other) => one.sinceMs - other.sinceMs)
       .map(
         (item): Row => ({
           ...timeCells('since', item.sinceMs, context.clock),
+          ...(past && timeCells('ended', item.endedMs ?? 0, context.clock)),
           severity: item.severity,
           kind: item.kind,
           broker: item.brokerName,
           subject: item.subject,
-          isSent: item.hasWebhook ? item.isSent : undefined,
+          isSent: item.hasWebhook && item.endedMs === undefined ? item.isSent : undefined,
           finding: item.finding,
           command: new JsonOnly(item.command),
           value: new JsonOnly(item.value),
@@ -66,8 +77,15 @@ const testAlert = verb('broker', 'test-alert', {
 
 export const alertVerbs: readonly Verb[] = [alerts, testAlert]
 
-async function alertsAt(cluster: Cluster, address: string, max: number): Promise<AlertList> {
-  return decodeAlertList((await cluster.broker(address, RequestCode.TERN_GET_ALERTS, { max })).body)
+async function alertsAt(
+  cluster: Cluster,
+  address: string,
+  max: number,
+  withEnded = false,
+): Promise<AlertList> {
+  return decodeAlertList(
+    (await cluster.broker(address, RequestCode.TERN_GET_ALERTS, { max, withEnded })).body,
+  )
 }
 
 /** @returns why the alert was not delivered; undefined if it was */

@@ -24,6 +24,7 @@ import { reportRequests } from './admin/report-requests.ts'
 import { roleRequests } from './admin/role-requests.ts'
 import { tierRequests } from './admin/tier-requests.ts'
 import { topicRequests } from './admin/topics.ts'
+import { trendRequests } from './admin/trend-requests.ts'
 import { upgradeRequests } from './admin/upgrade-request.ts'
 import { historyRequests } from './audit/history-requests.ts'
 import { assignmentRequests } from './clients/assignments.ts'
@@ -59,6 +60,7 @@ const families = [
   namesrvTopicRequests,
   alertRequests,
   tierRequests,
+  trendRequests,
   authAdminRequests,
   brokerInfoRequests,
   catalogueRequests,

@@ -7,6 +7,7 @@ import { alertHandlers } from './admin/alert-requests.ts'
 import { protocolHandlers } from './admin/protocol-requests.ts'
 import { roleCheck, roleHandlers } from './admin/role-requests.ts'
 import { tierHandlers } from './admin/tier-requests.ts'
+import { trendHandlers } from './admin/trend-requests.ts'
 import { upgradeHandlers } from './admin/upgrade-request.ts'
 import { leaderHistoryHandlers } from './audit/history-requests.ts'
 import { relayHandlers } from './clients/relay-requests.ts'
@@ -60,6 +61,7 @@ export class RocketmqService implements Service {
     gateway.add(deviceHandlers({ access, broker, management }))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(tierHandlers(broker))
+    gateway.add(trendHandlers(broker))
     gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer)))
     if (cluster.roleChanges) gateway.add(roleHandlers(cluster.roleChanges, mayChange))
     if (cluster.memberChanges) gateway.add(memberHandlers(cluster.memberChanges, roleCheck(mayChange)))

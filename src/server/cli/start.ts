@@ -187,6 +187,7 @@ async function startParts(all: Starting): Promise<void> {
     isNamesrvNew: parts.joins,
     hasDefaultPorts: true,
     hasAlerts: true,
+    hasTrends: true,
     siblings: siblingsOf(host.random, all.line.environment),
     onFailed: (reason) => endWithoutStore(reason, all),
     onJoined,

@@ -1,5 +1,6 @@
 import { INDENTED_JSON } from '../../base/saved-state.ts'
 import { StateFile, StoreFile } from '../../base/store-file.ts'
+import { TRENDS_FOLDER } from '../../monitoring/trends/trend-settings.ts'
 import { ROLE_FILE } from './stored-role.ts'
 
 export const SETTINGS_FILE = new StateFile<object>('config/dynamic.json', {
@@ -53,5 +54,6 @@ export const serverFiles: readonly StoreFile[] = [
   REMOVED_FOLDER,
   NAMESRV_AUDIT_FOLDER,
   ASIDE_FOLDER,
+  TRENDS_FOLDER,
   GIT_IGNORE_FILE,
 ]

@@ -17,6 +17,7 @@ import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import type { Protocol, SettingTable } from '../../gateways/contract/protocol.ts'
 import { metricsSettings } from '../../monitoring/metrics-settings.ts'
+import { trendSettings } from '../../monitoring/trends/trend-settings.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { addressRanges, securitySettings } from '../../security/security-settings.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
@@ -598,6 +599,7 @@ export const settings = {
     'memory of all connections together for unfinished requests and unread responses. The default fits a container of 512 MB',
   ),
   ...alertSettings,
+  ...trendSettings,
   ...metricsSettings,
   // operation
   logLevel: word('info', ['debug', 'info', 'warn', 'error', 'silent'], 'lowest level that is logged'),
@@ -674,6 +676,7 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   dashboardMode: 'Dashboard',
   quotas: 'Limits',
   alertWebhookUrl: 'Alerts',
+  historyBytesMax: 'History',
   metricsExporterType: 'Metrics',
   logLevel: 'Operation',
 }

@@ -2,6 +2,7 @@ import type { Host } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { Alerting } from '../../broker/alerts/alerting.ts'
 import type { FeatureFactory } from '../../broker/broker.ts'
+import type { Trends } from '../../broker/reports/trends.ts'
 import type { BrokerSetup } from '../../cluster/process-parts.ts'
 import type { Auth } from '../../security/auth.ts'
 import { advertisedOf, haAddressOf } from '../config/addresses.ts'
@@ -21,6 +22,8 @@ interface Parts {
   readonly namesrvAddrs: readonly string[]
   /** Undefined if the process does not check for alerts. */
   readonly alerting: Alerting | undefined
+  /** Undefined if the process records no history. */
+  readonly trends: Trends | undefined
   /** Undefined without a bucket. */
   readonly tier: FeatureFactory | undefined
   readonly onJoined?: () => void
@@ -29,6 +32,7 @@ interface Parts {
 /** Called once per process: its brokers share the history of their registrations. */
 export function brokerSetupOf({
   alerting,
+  trends,
   auth,
   config,
   host,
@@ -57,6 +61,7 @@ export function brokerSetupOf({
     }),
     opened: (broker) => {
       broker.alerting = alerting
+      broker.trends = trends
       noteBrokerName(host, values.storePathRootDir, values.brokerName)
       followConfig(config, broker)
       auth.opened(broker)

@@ -22,6 +22,7 @@ import { type KnownMasters, RunningBroker } from '../../cluster/promotion/runnin
 import type { RunningMember } from '../../cluster/raft/running-member.ts'
 import type { Listeners } from '../../gateways/contract/listeners.ts'
 import type { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
+import { LazyTrends } from '../../monitoring/trends/lazy-trends.ts'
 import { DirectAddresses, type HomeBroker } from '../../remoting/direct-addresses.ts'
 import { Auth } from '../../security/auth.ts'
 import { securedNet } from '../../security/secured-net.ts'
@@ -59,6 +60,8 @@ export interface SystemOptions {
   readonly hasDefaultPorts?: boolean
   /** Whether the broker checks for alerts. Default: false, as in tests. */
   readonly hasAlerts?: boolean
+  /** Whether the broker records the history of its figures. Default: false, as in tests. */
+  readonly hasTrends?: boolean
   /** The other processes of `--shards` and `--replicas`. */
   readonly siblings?: Siblings | undefined
   /**
@@ -89,6 +92,7 @@ export class System {
   #userGate: UserGate | undefined
   #histories: Histories | undefined
   #alerts: LazyAlerts | undefined
+  #trends: LazyTrends | undefined
   #tier: FeatureFactory | undefined
   #running: RunningBroker | undefined
   /** Runs instead of `#running` in a Raft group. */
@@ -142,6 +146,7 @@ export class System {
       }
       this.#tls.watch()
       this.#alerts?.start()
+      this.#trends?.start()
       this.#started()
     } catch (error) {
       await this.close()
@@ -229,6 +234,7 @@ export class System {
     this.#isClosing = true
     this.#running?.recovery.stop()
     if (this.#alerts) await this.#alerts.stop()
+    const trendsStopped = this.#trends?.stop()
     // a member of a Raft group passes calls on for some time
     if (!this.#member) await this.listeners?.stopListening()
     await this.#restarting
@@ -239,6 +245,7 @@ export class System {
     await this.namesrv?.close()
     await this.#userGate?.close()
     await this.#histories?.close()
+    if (trendsStopped) await trendsStopped
     await this.#auth?.close()
     this.#storeDisk?.release()
   }
@@ -415,6 +422,7 @@ export class System {
         startId,
         namesrvAddrs,
         alerting: this.#alerts,
+        trends: this.#trends,
         tier: this.#tier,
       }),
       ports,
@@ -428,11 +436,13 @@ export class System {
   }
 
   #sharedParts(auth: Auth): SharedParts {
-    const { config, hasAlerts, hasBroker, host } = this.#options
+    const { config, hasAlerts, hasBroker, hasTrends, host } = this.#options
     this.#histories = new Histories(host, this.#turn, config.values)
     const broker = (): Broker | undefined => (this.#restarting ? undefined : this.broker)
     if (hasBroker && hasAlerts)
       this.#alerts = new LazyAlerts({ ...host, config: config.values, broker, post: httpPost })
+    if (hasBroker && hasTrends && config.values.historyBytesMax > 0)
+      this.#trends = new LazyTrends({ ...host, config: config.values, broker })
     const mayChangeSettings = (peer: Peer): boolean => this.#mayChangeSettings(peer)
     return {
       turn: this.#turn,

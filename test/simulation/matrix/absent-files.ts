@@ -27,7 +27,12 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
     'restore-unfinished',
     'restored-settings/',
   ],
-  'only a real process writes them': ['ternmq/lock-owner*', 'tls/self-signed.pem', '.gitignore'],
+  'only a real process writes them': [
+    'ternmq/lock-owner*',
+    'ternmq/history/',
+    'tls/self-signed.pem',
+    '.gitignore',
+  ],
   'only a supervisor has them': ['ternmq/machine.json', 'removed/'],
   'these replicas are in no catalogue': ['config/catalogue.json', 'config/kafkaUsedTopics.json'],
   'no log of these replicas is from RocketMQ': ['ternmq/foreign-batches'],

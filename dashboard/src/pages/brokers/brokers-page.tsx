@@ -7,6 +7,8 @@ import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { percentText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { Alerts } from '../history/alerts.tsx'
+import { BrokerHistory } from '../history/history-panel.tsx'
 import { type BrokerLine, withMissingMasters } from './missing-masters.ts'
 import { Replication } from './replication.tsx'
 import { TieredStorage } from './tiered-storage.tsx'
@@ -63,6 +65,8 @@ export function BrokersPage(): ReactNode {
       </VerbPanel>
       <Replication />
       <TieredStorage brokers={query.data?.rows ?? []} />
+      <BrokerHistory brokers={query.data?.rows ?? []} />
+      <Alerts />
       <LeaderChanges />
     </Page>
   )

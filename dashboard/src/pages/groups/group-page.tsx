@@ -14,6 +14,7 @@ import { go, useRoute } from '../../shell/route.ts'
 import { isKnown, numberText, secondsText } from '../../text/format.ts'
 import { type Phrase, t } from '../../text/language.ts'
 import { Letters } from '../dead-letters/group-letters-page.tsx'
+import { HistoryPanel } from '../history/history-panel.tsx'
 import { GroupSettings } from './group-settings.tsx'
 import { GroupState } from './group-state.tsx'
 import { Members } from './members.tsx'
@@ -70,6 +71,7 @@ export function GroupPage(): ReactNode {
           [t('Dead letters'), numberText(summary?.deadLetters)],
         ]}
       />
+      <HistoryPanel subject={{ kind: 'group', group }} />
       <PageTabs
         tabs={[
           { name: 'queues', title: t('Queues'), content: <Queues group={group} /> },

@@ -1,5 +1,5 @@
-import { Center, Loader, Progress, SimpleGrid, Stack, Text } from '@mantine/core'
-import { lazy, type ReactNode, Suspense } from 'react'
+import { Progress, SimpleGrid, Stack, Text } from '@mantine/core'
+import type { ReactNode } from 'react'
 import { isForbidden } from '../../api/http.ts'
 import { useVerb, type VerbQuery } from '../../api/queries.ts'
 import type { BrokerRow, GroupRow } from '../../api/rows.ts'
@@ -14,11 +14,11 @@ import { t } from '../../text/language.ts'
 import { withMissingMasters } from '../brokers/missing-masters.ts'
 import { LettersTable } from '../dead-letters/letters-table.tsx'
 import { GroupState } from '../groups/group-state.tsx'
+import { RateChart } from '../history/chart.tsx'
+import { HistoryPanel } from '../history/history-panel.tsx'
 import { DoctorButton } from './doctor.tsx'
 import { Problems } from './problems.tsx'
-import { CHART_HEIGHT, RATES_REFRESH_MS, useRates } from './rates.ts'
-
-const RateChart = lazy(async () => ({ default: (await import('./rate-chart.tsx')).RateChart }))
+import { RATES_REFRESH_MS, spanOf, useRates } from './rates.ts'
 
 const LARGEST_COUNT = 10
 
@@ -69,23 +69,18 @@ export function OverviewPage(): ReactNode {
           </VerbPanel>
         </Stack>
         <Stack>
-          <VerbPanel title={t('Messages per second')} query={brokers}>
-            {() => (
-              <Suspense
-                fallback={
-                  <Center h={CHART_HEIGHT}>
-                    <Loader size="sm" />
-                  </Center>
-                }
-              >
-                <RateChart rates={rates} />
-              </Suspense>
-            )}
-          </VerbPanel>
           <Backlogs query={groups} />
           <Letters query={groups} />
         </Stack>
       </SimpleGrid>
+      <HistoryPanel
+        subject={{ kind: 'broker' }}
+        fallback={
+          <VerbPanel title={t('Since this page was opened')} query={brokers}>
+            {() => <RateChart rates={rates} marks={[]} {...spanOf(rates)} />}
+          </VerbPanel>
+        }
+      />
     </Page>
   )
 }

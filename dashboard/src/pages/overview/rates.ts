@@ -3,15 +3,15 @@ import type { BrokerRow } from '../../api/rows.ts'
 import { isKnown, sumOf } from '../../text/format.ts'
 
 export const RATES_REFRESH_MS = 2000
-export const CHART_HEIGHT = 170
 
 const HISTORY_MS = 5 * 60_000
+const SPAN_MS_MIN = 10_000
 
 /** After a longer pause, as in a hidden tab, the chart begins again. */
 const PAUSE_MS_MAX = 30_000
 
 /** Messages per second of the whole cluster. */
-export interface Rate {
+interface Rate {
   readonly atMs: number
   readonly inPerSecond: number | undefined
   readonly outPerSecond: number | undefined
@@ -35,6 +35,12 @@ export function useRates(brokers: readonly BrokerRow[] | undefined, atMs: number
     setHistory({ brokers, rates: [...kept, rate] })
   }
   return history.rates
+}
+
+/** The time that their chart shows. */
+export function spanOf(rates: readonly Rate[]): { fromMs: number; toMs: number } {
+  const fromMs = rates[0]?.atMs ?? 0
+  return { fromMs, toMs: Math.max(rates.at(-1)?.atMs ?? 0, fromMs + SPAN_MS_MIN) }
 }
 
 /** From the counters of a broker. Without two of them, as after its restart, from its own average. */

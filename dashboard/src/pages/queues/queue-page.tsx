@@ -10,6 +10,7 @@ import { PagedList } from '../../parts/paged-list.tsx'
 import { useRoute } from '../../shell/route.ts'
 import { bytesText, numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { HistoryPanel } from '../history/history-panel.tsx'
 import { Bindings } from './bindings.tsx'
 import { type Declared, Definition } from './definition.tsx'
 import { DeleteButton, type Item, SendForm } from './item.tsx'
@@ -43,6 +44,7 @@ export function QueuePage(): ReactNode {
     )
   const overview = (
     <>
+      <HistoryPanel subject={{ kind: 'queue', queue: name, vhost }} />
       <Consumers {...item} />
       <Bindings vhost={vhost} destination={name} />
       <Definition query={query} />

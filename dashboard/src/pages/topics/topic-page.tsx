@@ -15,6 +15,7 @@ import { go, hrefOf, useRoute } from '../../shell/route.ts'
 import { bytesText, isKnown, numberText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { groupColumns } from '../groups/group-columns.tsx'
+import { HistoryPanel } from '../history/history-panel.tsx'
 import { SendButton } from '../messages/send-form.tsx'
 import { retentionTexts } from './retention-text.ts'
 import { TopicForm } from './topic-form.tsx'
@@ -78,6 +79,7 @@ export function TopicPage(): ReactNode {
           />
         )}
       </VerbPanel>
+      <HistoryPanel subject={{ kind: 'topic', topic }} />
       <Queues topic={topic} />
       <TopicSettings query={settings} />
     </Page>

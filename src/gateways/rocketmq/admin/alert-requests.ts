@@ -25,7 +25,11 @@ export function alertHandlers(broker: Broker, mayChange: (peer: Peer) => boolean
   return {
     [RequestCode.TERN_GET_ALERTS]: async (request) => {
       const countMax = Math.min(Math.max(request.optionalInteger('max', LISTED_MAX), 0), LISTED_MAX)
-      return { body: encodeAlertList(await alerting().list(countMax)) }
+      const list = await alerting().list(countMax)
+      const ended = (request.boolean('withEnded') && (await broker.trends?.endedAlerts())) || []
+      const room = countMax - list.alerts.length
+      const alerts = [...ended.slice(Math.max(ended.length - room, 0)), ...list.alerts]
+      return { body: encodeAlertList({ ...list, alerts }) }
     },
     [RequestCode.TERN_TEST_ALERT]: async ({ peer }) => {
       if (!mayChange(peer))

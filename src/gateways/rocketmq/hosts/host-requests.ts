@@ -22,6 +22,7 @@ export const hostRequests = {
   TERN_DELETE_VHOST: CHANGE,
   TERN_LIST_QUEUES: QUERY,
   TERN_GET_QUEUE: QUERY,
+  TERN_GET_QUEUE_TREND: asQuery(anyUser, { audit: 'lookups', atMember: 'own' }),
   TERN_LIST_QUEUE_CONSUMERS: QUERY,
   TERN_CREATE_QUEUE: CHANGE,
   TERN_DELETE_QUEUE: CHANGE,

@@ -5,13 +5,16 @@ import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { amountsOf } from '../../../broker/reports/queue-census.ts'
 import { rateOf } from '../../../broker/reports/report-page.ts'
+import { trendsOf } from '../../../broker/reports/trends.ts'
 import { QUEUE_ORDERS } from '../../../protocol/body/host-reports.ts'
+import { rangeOf } from '../admin/trend-requests.ts'
 import { countOf, nameOf, queueTypeOf, tableOf, wordOf } from './host-fields.ts'
 import { hostPage } from './host-page.ts'
 import type { HostOperations } from './visit.ts'
 
 type Name =
   | 'TERN_LIST_QUEUES'
+  | 'TERN_GET_QUEUE_TREND'
   | 'TERN_LIST_QUEUE_CONSUMERS'
   | `TERN_${'GET' | 'CREATE' | 'DELETE' | 'PURGE' | 'MOVE'}_QUEUE`
 
@@ -35,6 +38,13 @@ export const queueOperations: HostOperations<Name> = {
     const { deliver, publish } = visit.broker.hosts.rates.of(queue)
     const rates = { inPerSecond: rateOf(publish), outPerSecond: rateOf(deliver) }
     return { ...rowOf(host, queue), settings: host.queues.settingsOf(queue), ...rates }
+  },
+
+  TERN_GET_QUEUE_TREND(request, visit) {
+    const [vhost, name] = [request.text('vhost'), request.optionalText('queue') ?? '']
+    // a follower has not loaded the queues, so it cannot enter
+    if (!visit.sees(vhost, name)) visit.enter().permit.toInspect('queue', name)
+    return trendsOf(visit.broker).read({ kind: 'queue', vhost, name }, rangeOf(request))
   },
 
   TERN_LIST_QUEUE_CONSUMERS(request, visit) {

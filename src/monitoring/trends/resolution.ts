@@ -1,0 +1,55 @@
+import { RANGE_SECONDS, TREND_RANGES, type TrendRange } from '../../protocol/body/trends.ts'
+import type { Point } from './series.ts'
+import { SAMPLE_SECONDS_MIN } from './trend-settings.ts'
+
+/** A higher level has longer steps, and so needs less memory and CPU. */
+export type Level = 0 | 1 | 2
+
+/** Seconds by range and level. Each divides all longer ones, so that steps can be joined. */
+const STEPS: Readonly<Record<TrendRange, readonly [number, number, number]>> = {
+  '15m': [SAMPLE_SECONDS_MIN, 30, 60],
+  '1h': [30, 60, 300],
+  '6h': [300, 900, 1800],
+  '24h': [900, 1800, 3600],
+  '7d': [3600, 7200, 14_400],
+}
+
+export const KEPT_SECONDS = RANGE_SECONDS['7d']
+
+export function stepOf(range: TrendRange, level: Level): number {
+  return STEPS[range][level]
+}
+
+export function endOf(at: number, step: number): number {
+  return Math.ceil(at / step) * step
+}
+
+/**
+ * Joins the points of each step, whose length depends on their age. Of those beyond all ranges, only the last state
+ * remains. Changes the given points.
+ */
+export function thinned(points: readonly Point[], now: number, level: Level): Point[] {
+  const tiers = TREND_RANGES.map((range) => ({
+    from: now - RANGE_SECONDS[range],
+    step: stepOf(range, level),
+  }))
+  const kept: Point[] = []
+  let [tier, lastEnd] = [tiers.length, Number.NaN]
+  for (const point of points) {
+    while (tier > 0 && point.at > (tiers[tier - 1]?.from ?? 0)) {
+      tier--
+      lastEnd = Number.NaN
+    }
+    const step = tiers[tier]?.step
+    const end = step === undefined ? 0 : endOf(point.at, step)
+    const before = end === lastEnd ? kept.pop() : undefined
+    if (before && step !== undefined) {
+      point.inCount += before.inCount
+      point.outCount += before.outCount
+      point.lagMax = Math.max(point.lagMax, before.lagMax)
+    }
+    kept.push(point)
+    lastEnd = end
+  }
+  return kept
+}

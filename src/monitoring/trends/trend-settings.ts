@@ -1,0 +1,21 @@
+import { integer } from '../../base/setting.ts'
+import { StoreFile } from '../../base/store-file.ts'
+
+/** The settings of docs/tools/history.md. */
+export const trendSettings = {
+  historyBytesMax: integer(
+    28 * 1024 * 1024,
+    { min: 0, max: 1024 * 1024 * 1024, unit: 'bytes' },
+    'memory for the history of rates, lag and sizes. Its file is smaller. 0: no history',
+  ),
+}
+
+export const TRENDS_FOLDER = new StoreFile('ternmq/history/', {
+  about: '[history](../tools/history.md) of rates, lag, sizes and alerts. A start skips its damaged blocks',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
+  backup: 'leftOut',
+})
+
+/** Seconds between the samples of a broker with few topics. */
+export const SAMPLE_SECONDS_MIN = 10
