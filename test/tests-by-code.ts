@@ -33,7 +33,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'GET_LITE_GROUP_INFO',
     'TRIGGER_LITE_DISPATCH',
   ],
-  'test/e2e/incident-verbs.test.ts': ['TERN_PURGE_TOPIC', 'TERN_CLOSE_CONNECTION'],
+  'test/e2e/incident-verbs.test.ts': ['TERN_PURGE_TOPIC', 'TERN_PREVIEW_PURGE', 'TERN_CLOSE_CONNECTION'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
   'test/e2e/mqtt-verbs.test.ts': [
     'TERN_REPORT_SESSIONS',

@@ -131,7 +131,10 @@ export class ConnectionServer<Served extends PeerConnection> {
     }
     const { budget, clock, limits, log, pool, turn } = this.#parts
     const served = this.#options.serve({ budget, clock, limits, log, pool, turn, id, connection, onClosed })
-    if (!served.isClosed) this.#budget.served.add(this.connections.set(id, served))
+    if (!served.isClosed) {
+      this.connections.set(id, served)
+      this.#budget.served.add(this.connections)
+    }
     connection.onRelayStop?.(() => void this.#finish([served]))
   }
 

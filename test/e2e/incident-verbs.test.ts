@@ -50,7 +50,10 @@ describe('message skip', () => {
 describe('message resend', () => {
   it('adds a copy, also within the window of deduplication', async (t) => {
     const { cli } = await start(t, { dedupWindowMs: '60000' })
-    await cli.does('message resend orders --queue 0 --offset 1')
+    await cli.does(
+      'message resend orders --queue 0 --offset 0 --preview',
+      'message resend orders --queue 0 --offset 1',
+    )
     assert.deepEqual(await bodiesOf(cli), [...'abcb'])
     await assertAudited(cli, /root SEND_MESSAGE\w* Topic:orders/)
     await cli.fails('message resend %DLQ%billing --queue 0 --offset 0', /dlq redrive billing/)
@@ -90,6 +93,18 @@ describe('topic purge', () => {
     assert.deepEqual(await bodiesOf(cli), ['d'])
     assert.deepEqual(await cli.sees('group summary --group billing', 'lag'), ['1'])
     await assertAudited(cli, /root TERN_PURGE_TOPIC Topic:orders/)
+  })
+})
+
+describe('the preview of topic purge', () => {
+  it('counts what the purge deletes, also in a topic that nobody may read', async (t) => {
+    const { cli } = await start(t)
+    await cli.does('topic perm orders W')
+    Object.assign(cli, { isTerminal: true, typed: 'no' })
+    await cli.run('topic', 'purge', 'orders')
+    assert.match(cli.question, /Lost: up to 3 messages/)
+    assert.deepEqual(await cli.sees('topic purge orders --yes', 'messages'), ['3'])
+    await cli.does('topic purge missing --yes --if-exists')
   })
 })
 

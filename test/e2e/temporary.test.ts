@@ -15,7 +15,10 @@ const START = ['start', '--temporary']
 describe('ternmq start --temporary', () => {
   it('prints only the addresses, uses no other store or cluster, and leaves nothing', async (t) => {
     const [dir, home] = [testFolder(t), testFolder(t)]
-    writeFileSync(join(home, 'broker.conf'), 'storePathRootDir=real\nstorePathCommitLog=real-log\n')
+    writeFileSync(
+      join(home, 'broker.conf'),
+      'storePathRootDir=real\nstorePathCommitLog=real-log\nnamesrvAddr=no\ntieredStoreUrl=no\n',
+    )
     // a file with the name of a store's folder, beside the store
     writeFileSync(join(dir, 'ternmq'), '')
     const environment = { TMPDIR: dir, TERNMQ_RUN_DIR: home, TERNMQ_LISTEN_PORT: 'no', NAMESRV_ADDR: 'no' }

@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import avro from 'avsc'
 import { messageOf } from '../../base/errors.ts'
 import { AvroReader, Logical } from './avro-reader.ts'
@@ -22,13 +23,13 @@ export function avroSchema(main: SchemaText, references: readonly SchemaText[], 
       const options = { registry, wrapUnions: true, logicalTypes: { logical: Logical } }
       return avro.Type.forSchema(checked(JSON.parse(text), count) as avro.Schema, options)
     } catch (cause) {
-      throw undecodable(`${name} is not a valid Avro schema: ${messageOf(cause)}`, cause)
+      throw undecodable(`${basename(name)} is not a valid Avro schema: ${messageOf(cause)}`, cause)
     }
   }
   for (const reference of references) parse(reference)
   const whole = parse(main)
   const root = typeName === undefined ? whole : registry[typeName]
-  if (!root) throw undecodable(`${main.name} has no type ${typeName}`)
+  if (!root) throw undecodable(`${basename(main.name)} has no type ${typeName}`)
   const about = { format: 'avro', type: root.name ?? root.branchName ?? 'union' } as const
   const plain: Schema['plain'] = (bytes, allowance) => ({
     ...about,

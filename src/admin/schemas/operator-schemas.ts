@@ -1,4 +1,4 @@
-import { resolve } from 'node:path'
+import { basename, resolve } from 'node:path'
 import { errnoOf, messageOf } from '../../base/errors.ts'
 import { type WrittenFile, writtenText } from '../../base/written/text.ts'
 import type { Allowance, BodySchemas, Decoded, Origin, SchemaSources } from './body-schemas.ts'
@@ -14,7 +14,7 @@ const HEADER_BYTES = 5
 const BODY_BYTES_MAX = 1024 * 1024
 const REASON_LENGTH_MAX = 400
 
-/** The schemas that a schemas file names. Changes of the files apply within `RETRY_MS`. */
+/** The schemas that a schemas file names. Changes of the files apply within `RETRY_MS`. Users see the errors, so these name no folders. */
 export class OperatorSchemas implements BodySchemas {
   readonly #path: string
   readonly #sources: SchemaSources
@@ -54,7 +54,7 @@ export class OperatorSchemas implements BodySchemas {
 
   async #plain(file: SchemaFile, bytes: Buffer, allowance: Allowance): Promise<Decoded> {
     const schema = await this.#files.get(JSON.stringify(file), () => this.#load(file))
-    return matched(file.path, () => schema.plain(bytes, allowance))
+    return matched(basename(file.path), () => schema.plain(bytes, allowance))
   }
 
   #content(): Promise<SchemasFile> {
@@ -77,7 +77,7 @@ export class OperatorSchemas implements BodySchemas {
       const file = this.#fileIfThere(name)
       const text = file && writtenText(file)
       characters += text?.length ?? 0
-      if (characters > SCHEMA_CHARACTERS_MAX) throw undecodable(`${path} is too large`)
+      if (characters > SCHEMA_CHARACTERS_MAX) throw undecodable(`${basename(path)} is too large`)
       return text === undefined ? undefined : { name, text }
     }
     const imported = (name: string): SchemaText | undefined =>
@@ -97,7 +97,7 @@ export class OperatorSchemas implements BodySchemas {
       return { path, content: this.#sources.readFile(path), kind: 'invalidParameter' }
     } catch (cause) {
       if (errnoOf(cause) === 'ENOENT') return undefined
-      throw undecodable(`cannot read ${path}: ${messageOf(cause)}`, cause)
+      throw undecodable(`cannot read ${basename(path)}: ${errnoOf(cause) ?? messageOf(cause)}`, cause)
     }
   }
 }
@@ -120,5 +120,5 @@ function failure(error: unknown): Decoded {
 }
 
 function missing(path: string): never {
-  throw undecodable(`file ${path} does not exist`)
+  throw undecodable(`file ${basename(path)} does not exist`)
 }

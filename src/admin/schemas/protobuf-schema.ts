@@ -1,3 +1,4 @@
+import { basename } from 'node:path'
 import protobuf from 'protobufjs'
 import { messageOf } from '../../base/errors.ts'
 import type { Allowance, Decoded } from './body-schemas.ts'
@@ -43,7 +44,7 @@ export function protobufSchema(
       const type = typeName === undefined ? messages.length === 1 && messages[0] : root.lookup(typeName)
       if (type instanceof protobuf.Type) return decoded(type, bytes, allowance)
       const names = messages.map(({ fullName }) => fullName.slice(1)).join(', ') || 'none'
-      throw undecodable(`set type to one of the messages of ${main.name}: ${names}`)
+      throw undecodable(`set type to one of the messages of ${basename(main.name)}: ${names}`)
     },
     framed(bytes, allowance) {
       const reader = protobuf.Reader.create(bytes)
@@ -82,7 +83,7 @@ function addImports(
   // the loop also visits the names that it adds
   for (const name of names) {
     if (names.size > SCHEMA_PARTS_MAX)
-      throw undecodable(`${main.name} has more than ${SCHEMA_PARTS_MAX} imports`)
+      throw undecodable(`${basename(main.name)} has more than ${SCHEMA_PARTS_MAX} imports`)
     const common = BUILT_IN.test(name) && protobuf.common.get(name)
     if (common) {
       root.addJSON(common.nested ?? {})
@@ -98,7 +99,7 @@ function addImports(
 /** The types of other built-in imports than the decimal are read as bytes. */
 function standIn(name: string, main: SchemaText): SchemaText {
   if (BUILT_IN.test(name)) return name === DECIMAL.name ? DECIMAL : { name, text: '' }
-  throw undecodable(`${main.name} needs the import ${name}, which was not found`)
+  throw undecodable(`${basename(main.name)} needs the import ${name}, which was not found`)
 }
 
 function importsOf({ imports = [], weakImports = [] }: protobuf.IParserResult): string[] {
@@ -123,5 +124,5 @@ function parse(file: SchemaText, root: protobuf.Root): protobuf.IParserResult {
 }
 
 function invalid({ name }: SchemaText, cause: unknown): Error {
-  return undecodable(`${name} is not a valid Protobuf schema: ${messageOf(cause)}`, cause)
+  return undecodable(`${basename(name)} is not a valid Protobuf schema: ${messageOf(cause)}`, cause)
 }

@@ -1,24 +1,21 @@
 import { ClientError } from '../../client/client-error.ts'
 import { CLOSED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
-import { required } from '../option.ts'
+import { flag, required } from '../option.ts'
 import { clientRows } from '../reports/client-list.ts'
 import { Survey } from '../reports/survey.ts'
-import { done, type Verb, verb } from '../verb.ts'
+import { done, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const close = verb('client', 'close', {
   about: 'close the connection of a client of any protocol',
-  options: { address: required('address', 'address of the client, as `client list` shows it') },
+  options: {
+    address: required('address', 'address of the client, as `client list` shows it'),
+    preview: flag('only show whose connection it is'),
+  },
   positional: ['address'],
   needs: 'Only TernMQ 0.12.0 and later can close a connection.',
-  async question(context, { address }) {
-    const rows = (await clientRows(new Survey(context), {})).filter((row) => row.address === address)
-    const names = new Set(rows.map(({ client, protocol }) => `${client} (${protocol})`))
-    const whose =
-      names.size > 0 ? `Its client is ${[...names].join(', ')}.` : 'No listed client has this address.'
-    return `This closes the connection from ${address}. ${whose} Its unacknowledged messages are delivered again, and most clients reconnect.`
-  },
-  async run(context, { address }) {
+  async run(context, { address, preview }) {
+    if (preview) return done(await effectOf(context, address))
     const { cluster } = context
     // the leader lists a client whose connection is at a follower
     const { items, failure } = await listOfAll(context, await cluster.chosen({}), async (broker) => {
@@ -33,3 +30,11 @@ const close = verb('client', 'close', {
 })
 
 export const closeVerbs: readonly Verb[] = [close]
+
+async function effectOf(context: VerbContext, address: string): Promise<string> {
+  const rows = (await clientRows(new Survey(context), {})).filter((row) => row.address === address)
+  const names = new Set(rows.map(({ client, protocol }) => `${client} (${protocol})`))
+  const whose =
+    names.size > 0 ? `Its client is ${[...names].join(', ')}.` : 'No listed client has this address.'
+  return `This closes the connection from ${address}. ${whose} Its unacknowledged messages are delivered again, and most clients reconnect. Its connections to other brokers stay.`
+}

@@ -2,6 +2,8 @@
 import { ClientError } from '../../client/client-error.ts'
 import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
+import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
+import { groupFactsOf } from '../messages/group-facts.ts'
 import { byPosition } from '../messages/message-lookup.ts'
 import type { FoundMessage } from '../messages/topic-scan.ts'
 import { flag, type InputOf, required, requiredInteger, text } from '../option.ts'
@@ -19,12 +21,14 @@ const place = {
   offset: requiredInteger({ min: 0, max: Number.MAX_SAFE_INTEGER }, 'offset in the queue'),
 }
 
+const preview = flag('only show the change')
+
 const skip = verb('message', 'skip', {
   about: 'move a group past the message at which it is stuck',
   options: {
     group: required('group', 'name of the consumer group'),
     ...place,
-    preview: flag('only show the change'),
+    preview,
   },
   positional: ['group', 'topic'],
   async run(context, input) {
@@ -36,20 +40,19 @@ const skip = verb('message', 'skip', {
 
 const again = verb('message', 'resend', {
   about: 'add a copy of a message to the end of its queue, for all groups',
-  options: place,
+  options: { ...place, preview },
   positional: ['topic'],
-  async question(context, input) {
-    const { message } = await resendable(context, input)
-    return `This adds a copy of message ${idOf(message)} to queue ${input.queue} of ${input.topic}. Each group gets it again. In a compacted topic, it replaces the newest value of its key.`
-  },
   async run(context, input) {
-    const { cluster } = context
-    const { broker, message } = await resendable(context, input)
+    const { address, broker, message } = await resendable(context, input)
     const { queue, topic } = input
-    for (const { address } of await cluster.masters({ broker }))
-      await resend(cluster, message, { address, topic, queueId: queue, drop: [DEDUP_KEY] })
     const id = idOf(message)
-    return done(`Added a copy of message ${id} to queue ${queue} of ${topic}.`, { topic, broker, queue, id })
+    const copy = `a copy of message ${id} to queue ${queue} of ${topic}.`
+    if (input.preview)
+      return done(
+        `This would add ${copy} Each group gets it again. In a compacted topic, it replaces the newest value of its key.`,
+      )
+    await resend(context.cluster, message, { address, topic, queueId: queue, drop: [DEDUP_KEY] })
+    return done(`Added ${copy}`, { topic, broker, queue, id })
   },
 })
 
@@ -59,9 +62,17 @@ export const oneMessageVerbs: readonly Verb[] = [skip, again]
 async function checkIsNext({ cluster }: VerbContext, group: string, found: FoundMessage): Promise<void> {
   const { queueId, queueOffset, topic } = found.message
   const { broker } = found
-  const committed = await cluster.client.admin.committedOffset(group, { topic, brokerName: broker, queueId })
   const refusal = (reason: string): ClientError =>
     new ClientError('invalidParameter', `${reason} Nothing was changed.`)
+  // a reset takes the ids of physical queues
+  if (isLogicalQueue({ brokerName: broker }))
+    throw refusal(`Topic ${topic} is static, so use ${ternmq('offset', 'reset')}.`)
+  const { committed, heldUntilMs } = (await groupFactsOf(cluster, found, group)).progress
+  // a reset leaves the messages that consumers hold before its offset
+  if (heldUntilMs !== undefined)
+    throw refusal(
+      `Group ${group} pops, and holds this message. It is retried until it is acknowledged or becomes a dead letter.`,
+    )
   if (committed === undefined) throw refusal(`Group ${group} has no offset in queue ${queueId} of ${topic}.`)
   if (committed > queueOffset)
     throw refusal(`Group ${group} has passed this message already. A retry of it is not skipped.`)

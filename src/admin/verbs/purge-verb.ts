@@ -1,30 +1,24 @@
 import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
+import { deletion } from '../deletion.ts'
 import { required } from '../option.ts'
 import { counted } from '../output/rows.ts'
-import { unlessRefused } from '../reports/survey.ts'
-import { done, type Verb, type VerbContext, verb } from '../verb.ts'
+import { done, type Verb, type VerbContext } from '../verb.ts'
 
-const purge = verb('topic', 'purge', {
+const purge = deletion('topic', 'purge', {
   about: 'delete the messages of a topic, and keep its settings, groups and offsets',
   options: { topic: required('topic', 'name of the topic') },
   positional: ['topic'],
   needs:
     'Only TernMQ 0.12.0 and later can empty a topic. Otherwise, let each group skip: ternmq offset skip.',
   destroys: ({ topic }) => topic,
+  isMissing: ({ code }) => code === 'topicNotExist',
   effect,
   async question(context, input) {
-    const messages = await unlessRefused(messageCountOf(context, input.topic))
-    const text =
-      effect(input) + (messages === undefined ? '' : ` Lost: up to ${counted(messages, 'message')}.`)
-    return { text, record: { messages } }
+    const messages = await askAll(context, RequestCode.TERN_PREVIEW_PURGE, input.topic)
+    return { text: `${effect(input)} Lost: up to ${counted(messages, 'message')}.`, record: { messages } }
   },
-  async run({ cluster }, { topic }) {
-    let messages = 0
-    for (const { address } of await cluster.mastersOf(topic)) {
-      const { extFields } = await cluster.broker(address, RequestCode.TERN_PURGE_TOPIC, { topic })
-      messages += Number(extFields[DELETED_COUNT])
-    }
+  async run(context, { topic }) {
+    const messages = await askAll(context, RequestCode.TERN_PURGE_TOPIC, topic)
     return done(`Emptied topic ${topic}. Deleted: up to ${counted(messages, 'message')}.`, { messages })
   },
 })
@@ -35,12 +29,10 @@ function effect({ topic }: { readonly topic: string }): string {
   return `This deletes all messages of topic ${topic}, for all groups. Its delayed messages and retries stay.`
 }
 
-/** It includes offsets whose records are compacted. */
-async function messageCountOf({ cluster }: VerbContext, topic: string): Promise<number> {
-  const { admin } = cluster.client
-  const counts = await mapTogether(
-    await cluster.physicalQueues(topic),
-    async (queue) => (await admin.maxOffset(queue)) - (await admin.minOffset(queue)),
-  )
-  return counts.reduce((sum, count) => sum + count, 0)
+/** @returns the number of offsets. Their records may be compacted */
+async function askAll({ cluster }: VerbContext, code: number, topic: string): Promise<number> {
+  let count = 0
+  for (const { address } of await cluster.mastersOf(topic))
+    count += Number((await cluster.broker(address, code, { topic })).extFields[DELETED_COUNT])
+  return count
 }

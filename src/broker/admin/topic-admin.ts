@@ -12,6 +12,7 @@ import { RESERVE_TIME } from '../../protocol/model/reserve-time.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { Broker } from '../broker.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
+import { DELETED_RECORDS } from '../retention/retention-rule.ts'
 import type { SettingsChange, TopicState } from '../retention/topic-retention.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import { nextMapping } from '../static-topics/mapping-rules.ts'
@@ -119,18 +120,23 @@ export class TopicAdmin {
   }
 
   /**
-   * Deletes the stored messages of a topic for all readers.
+   * Deletes the stored messages of a topic for all readers, also in queues that it no longer has.
    * @returns the number of their offsets
    * @throws MqError topicNotExist, invalidParameter
    */
-  *purging(name: string): Steps<number> {
-    const { store, topicRetention, topics, views } = this.#broker
+  *purging(name: string, isPreview: boolean): Steps<number> {
+    const { closingQueues, store, topicRetention, topics, views } = this.#broker
     const topic = topics.require(name)
     if (topic.isSystem) throw new MqError('invalidParameter', `system topic ${name} cannot be emptied`)
+    if (topicRetention.unadoptedOf(name).some((each) => each !== DELETED_RECORDS))
+      throw new MqError(
+        'invalidParameter',
+        `topic ${name} has retention settings from before TernMQ 0.6.0. Set them again, or run ternmq cluster upgrade`,
+      )
     const existing = store.queues.finderOf(name)
     const ends = new Map<number, number>()
     let count = 0
-    for (let queueId = 0; queueId < Math.max(topic.readQueueNums, topic.config.writeQueueNums); queueId++) {
+    for (let queueId = closingQueues.queuesThere(topic) - 1; queueId >= 0; queueId--) {
       const queue = topic.isDeleted ? undefined : existing(queueId)
       if (queue) {
         ends.set(queueId, queue.maxOffset)
@@ -138,7 +144,7 @@ export class TopicAdmin {
       }
       yield
     }
-    if (!topic.isDeleted) topicRetention.deleteRecords(name, ends)
+    if (!isPreview && !topic.isDeleted) topicRetention.deleteRecords(name, ends)
     return count
   }
 

@@ -59,7 +59,7 @@ export class ClosingQueues implements BrokerFeature {
    */
   reopen(topic: Topic): void {
     const before = topic.readQueueNums
-    const there = this.#queuesThere(topic)
+    const there = this.queuesThere(topic)
     if (there > before) this.#update(topic, there, before)
     if (topic.readQueueNums !== before) this.#parts.topics.notifyQueuesChanged(topic)
   }
@@ -68,7 +68,7 @@ export class ClosingQueues implements BrokerFeature {
   closedOf(topic: Topic, group: string): number[] {
     const { views } = this.#parts
     const found: number[] = []
-    const there = topic.isSystem ? 0 : this.#queuesThere(topic)
+    const there = topic.isSystem ? 0 : this.queuesThere(topic)
     for (let queueId = topic.readQueueNums; queueId < there; queueId++) {
       const view = views.at({ topic: topic.name, queueId }, views.lagScopeOf(group), 'uncommitted')
       if (view && view.end > view.start) found.push(queueId)
@@ -77,7 +77,7 @@ export class ClosingQueues implements BrokerFeature {
   }
 
   /** Returns the highest queue id that the topic ever had, plus one, according to its files. */
-  #queuesThere({ name, queues }: Topic): number {
+  queuesThere({ name, queues }: Topic): number {
     const last = this.#parts.store.queues.folders.queueIdsOnDisk(name).at(-1) ?? 0
     return Math.max(last + 1, queues.queues.length)
   }

@@ -185,7 +185,10 @@ const storage = {
 
 const topicShapes = {
   ChangedTopic: objectOf({ display, topic: text(), ...changedBrokers, notes, pending: dropped }),
-  PurgedTopic: objectOf({ messages: count('deleted offsets, also those of compacted records') }),
+  PurgedTopic: objectOf({
+    isMissing: yesOrNo('with ifExists: there is no such topic'),
+    messages: count('deleted offsets, also those of compacted records'),
+  }),
   ChangedPerm: objectOf({ broker: text(), before: perm, now: perm }),
   TopicName: objectOf({ display, topic: text(), groups: text('names, separated by spaces'), ...storage }),
   TopicSummary: objectOf({

@@ -18,6 +18,9 @@ const PLACES = {
   kvConfigPath: '',
 }
 
+/** The settings that would make it a part of a real cluster. Only flags can give them. */
+const LINKS = { namesrvAddr: '', haMasterAddress: '', tieredStoreUrl: '' }
+
 /**
  * Prepares this process for `ternmq start --temporary`: creates a store that is removed at the exit, and watches the parent.
  * @param end stops the process. It can be called repeatedly
@@ -42,7 +45,7 @@ export function beginTemporaryRun(line: CommandLine, end: (reason: string) => vo
     .on('error', () => end('the end of the reader of standard output'))
   const storePathRootDir = mkdtempSync(resolve(tmpdir(), 'ternmq-temporary-'))
   process.once('exit', () => rmSync(storePathRootDir, { recursive: true, force: true, maxRetries: 3 }))
-  return { ...line, flags: { ...line.flags, ...PLACES, storePathRootDir } }
+  return { ...line, flags: { ...LINKS, ...line.flags, ...PLACES, storePathRootDir } }
 }
 
 /** Prints the only line of standard output. */

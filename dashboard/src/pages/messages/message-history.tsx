@@ -61,7 +61,8 @@ export function Consumption({ place }: { readonly place: MessagePlace }): ReactN
             {
               title: t('Actions'),
               kind: 'actions',
-              cell: ({ ahead, group }) => (ahead === 0 ? <SkipButton group={group} place={place} /> : null),
+              cell: ({ ahead, group, state }) =>
+                ahead === 0 && state !== 'retrying' ? <SkipButton group={group} place={place} /> : null,
             },
           ]}
         />

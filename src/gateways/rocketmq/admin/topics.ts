@@ -40,6 +40,7 @@ export const topicRequests = {
   UPDATE_AND_CREATE_STATIC_TOPIC: asChange(onTopic('topic', 'Create')),
   DELETE_TOPIC_IN_BROKER: asLocalChange(onTopic('topic', 'Delete')),
   TERN_PURGE_TOPIC: asChange(onTopic('topic', 'Delete')),
+  TERN_PREVIEW_PURGE: asQuery(onTopic('topic', 'Delete'), { audit: 'lookups' }),
   GET_TOPIC_CONFIG: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
   TERN_GET_PARTITIONS: asQuery(onTopic('topic', 'Get', 'Pub', 'Sub'), { audit: 'lookups' }),
   GET_TOPIC_STATS_INFO: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
@@ -53,6 +54,11 @@ export const topicRequests = {
 /** Topic requests of admin tools (docs/protocol/requests.md#administration). */
 export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
   const admin = new TopicAdmin(broker)
+  const purge = (isPreview: boolean): ReturnType<typeof inSteps> =>
+    inSteps(broker, function* (request) {
+      const count = yield* admin.purging(request.text('topic'), isPreview)
+      return { extFields: { [DELETED_COUNT]: String(count) } }
+    })
   return {
     [RequestCode.UPDATE_AND_CREATE_TOPIC]: inSteps(broker, function* (request) {
       const stated = request.optionalText(STATED)?.split(',')
@@ -83,9 +89,8 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
       const scope = scopeOf(request) ?? (request.language === CLIENT_LANGUAGE ? 'broker' : undefined)
       return changeResponse(broker, admin.delete(request.text('topic'), scope))
     },
-    [RequestCode.TERN_PURGE_TOPIC]: inSteps(broker, function* (request) {
-      return { extFields: { [DELETED_COUNT]: String(yield* admin.purging(request.text('topic'))) } }
-    }),
+    [RequestCode.TERN_PURGE_TOPIC]: purge(false),
+    [RequestCode.TERN_PREVIEW_PURGE]: purge(true),
     ...tableHandler(broker, senders),
     [RequestCode.GET_TOPIC_CONFIG]: (request) => configResponse(broker, request),
     [RequestCode.TERN_GET_PARTITIONS]: (request) => {
