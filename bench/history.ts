@@ -86,7 +86,14 @@ function fillWeek(book: TrendBook, busy: number): void {
     for (const key of groupKeys) book.note(key, figures)
     for (const key of topicKeys) book.note(key, { ...figures, bytes: 10_000 * (7 * 86_400 - age) })
     Array.from(
-      book.finish({ spanMs: 1, isLeading: true, diskUsedBytes: 1, diskBytes: 2, work: TOPICS * QUEUES }),
+      book.finish({
+        spanMs: 1,
+        isLeading: true,
+        hasQueues: true,
+        diskUsedBytes: 1,
+        diskBytes: 2,
+        work: TOPICS * QUEUES,
+      }),
     )
   }
 }

@@ -30,6 +30,8 @@ const MINUTE_TICKS = 60_000 / SAMPLE_INTERVAL_MS
  * counting needs an addition but no lookup.
  */
 export class BrokerStats implements BrokerFeature {
+  /** The counts of `fetchedWithoutGroup`. */
+  readonly withoutGroup = new WeakMap<Topic, number>()
   readonly putLatency: PutLatency
   readonly #clock: Clock
   readonly #scope: Scope
@@ -163,6 +165,7 @@ export class BrokerStats implements BrokerFeature {
   /** Counts messages that a client has fetched whose group is not known. */
   fetchedWithoutGroup(topic: Topic, count: number, bytes: number): void {
     if (!topic.isSystem) this.#counters.userFetched += count
+    this.withoutGroup.set(topic, (this.withoutGroup.get(topic) ?? 0) + count)
     this.onFetched?.(topic.name, undefined, count, bytes)
   }
 

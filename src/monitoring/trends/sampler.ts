@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/errors.ts'
 import { STEPS_PER_READING } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Topic } from '../../broker/metadata/topic-table.ts'
@@ -45,7 +46,9 @@ export class Sampler {
     const inCount = growthOf(this.#ins, counters, counters.userPut)
     const outCount = growthOf(this.#outs, counters, counters.userFetched)
     const lag = await this.#noteGroups(await this.#noteTopics())
-    const queued = queues.isServing ? await this.#noteQueues() : noSum()
+    const { epoch, isServing } = queues
+    const queued = isServing ? await this.#noteQueues() : noSum()
+    const hasQueues = isServing && queues.isServing && queues.epoch === epoch
     const logBytes = store.confirmedEnd - store.log.minOffset
     const bytes = store.segments.local.reduce((sum, { layout }) => sum + layout.recordBytes, logBytes)
     this.#book.note(keyOf({ kind: 'broker' }), {
@@ -55,30 +58,50 @@ export class Sampler {
       bytes,
     })
     const { freeBytes, totalBytes } = logSpaceOf(host.disk, store.settings)
-    return { isLeading, diskUsedBytes: totalBytes - freeBytes, diskBytes: totalBytes, work: this.#work }
+    return {
+      isLeading,
+      hasQueues,
+      diskUsedBytes: totalBytes - freeBytes,
+      diskBytes: totalBytes,
+      work: this.#work,
+    }
   }
 
   /** @returns the sums of the groups */
   async #noteTopics(): Promise<ReadonlyMap<string, Sum>> {
-    const { offsets, sizes, topics } = this.broker
+    const { offsets, stats, topics } = this.broker
     const groups = new Map<string, Sum>()
     const [all, sizedFrom] = [topics.all(), this.#sizedFrom]
     let sizedQueues = 0
     for (let index = 0; index < all.length; index++) {
       const topic = all[index] as Topic
-      const sum = { ...noSum(), inCount: growthOf(this.#ins, topic, topic.puts.count) }
+      const inCount = growthOf(this.#ins, topic, topic.puts.count)
+      const outCount = growthOf(this.#outs, topic, stats.withoutGroup.get(topic) ?? 0)
+      const sum = { ...noSum(), inCount, outCount }
       for (const state of offsets.statesOf(topic.name)) {
         this.#addReader(topic, state, sum, sumIn(groups, state.group))
         if (this.#slices.isDue(topic.readQueueNums)) await this.#slices.pause()
       }
       const key = keyOf({ kind: 'topic', name: topic.name })
       const cost = index >= sizedFrom && sizedQueues < SIZED_QUEUES_MAX ? this.#sizeCostOf(topic, key) : 0
-      const bytes = cost > 0 ? (await sizes.ofTopic(topic.name)).liveBytes : undefined
+      const bytes = cost > 0 ? await this.#bytesOf(topic) : undefined
       if (sizedQueues < SIZED_QUEUES_MAX) this.#sizedFrom = (index + 1) % all.length
       sizedQueues += cost
       if (this.#note(key, { ...sum, bytes })) await this.#slices.pause()
     }
     return groups
+  }
+
+  /** Undefined if it cannot be read, which must not end the history of the others. */
+  async #bytesOf({ name }: Topic): Promise<number | undefined> {
+    const { host, sizes, store } = this.broker
+    try {
+      return (await sizes.ofTopic(name)).liveBytes
+    } catch (error) {
+      if (!store.isOpen) throw error
+      host.log.debug({ topic: name, error: messageOf(error) }, 'could not measure a topic for the history')
+      return undefined
+    }
   }
 
   /** The queues to measure. 0 for a topic that nobody uses, because measuring would open its queues. */
@@ -126,19 +149,25 @@ export class Sampler {
 
   /** @returns their sum */
   async #noteQueues(): Promise<Sum> {
-    const { queues } = this.broker
+    const { hosts, queues } = this.broker
     const sum = noSum()
     for (const queue of queues.all()) {
-      const { delivered, published, ready, readyBytes, unacked, unackedBytes } = queues.statusOf(queue)
+      const own = hosts.find(queue.shape.space)?.queues
+      const { delivered, published, ready, readyBytes, unacked, unackedBytes } = (own ?? queues).statusOf(
+        queue,
+      )
       const figures = {
         inCount: growthOf(this.#ins, queue, published),
         outCount: growthOf(this.#outs, queue, delivered),
         lag: ready + unacked,
         bytes: readyBytes + unackedBytes,
       }
-      sum.inCount += figures.inCount
-      sum.outCount += figures.outCount
-      sum.lag += figures.lag
+      // a stream is a topic, and keeps what was read
+      if (own?.typeOf(queue) !== 'stream') {
+        sum.inCount += figures.inCount
+        sum.outCount += figures.outCount
+        sum.lag += figures.lag
+      }
       const key = keyOf({ kind: 'queue', vhost: queue.shape.space, name: queue.name })
       if (this.#note(key, figures)) await this.#slices.pause()
     }

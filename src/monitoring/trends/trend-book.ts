@@ -24,6 +24,8 @@ export interface Figures {
 export interface SampleFacts {
   readonly spanMs: number
   readonly isLeading: boolean
+  /** Whether all queues were noted. Only a leader knows them, and only after it has loaded them. */
+  readonly hasQueues: boolean
   readonly diskUsedBytes: number
   readonly diskBytes: number
   /** The number of topics and queues that were read. */
@@ -125,11 +127,11 @@ export class TrendBook {
   }
 
   /** Drops the series of deleted subjects, and keeps the budget. Each step handles one expensive series. */
-  *finish({ diskBytes, diskUsedBytes, isLeading, spanMs, work }: SampleFacts): Generator<void> {
+  *finish({ diskBytes, diskUsedBytes, hasQueues, isLeading, spanMs, work }: SampleFacts): Generator<void> {
     const ms = Math.max(Math.round(spanMs), 1)
     this.note(SAMPLES, { inCount: ms, outCount: isLeading ? ms : 0, lag: diskUsedBytes, bytes: diskBytes })
     this.state.sampledAt = this.#at
-    this.#dropDeleted(isLeading)
+    this.#dropDeleted(hasQueues)
     if (this.#adjustLevel(work)) for (const series of this.#series.values()) yield this.#thin(series)
     if (this.state.level === 2 && this.#sizeBytes > this.#bytesMax * 1.05) this.#dropNewest()
   }
@@ -165,11 +167,10 @@ export class TrendBook {
     return false
   }
 
-  #dropDeleted(isLeading: boolean): void {
+  #dropDeleted(hasQueues: boolean): void {
     for (const [key, series] of this.#series) {
-      // only a leader knows the queues
       const isGone =
-        isLeading || !key.startsWith('q') ? series.seenIn !== this.#sampleNumber : this.#isOld(series)
+        hasQueues || !key.startsWith('q') ? series.seenIn !== this.#sampleNumber : this.#isOld(series)
       if (isGone && !isOwn(key)) this.#drop(key, series)
     }
   }

@@ -33,12 +33,29 @@ const total = (steps: readonly TrendStep[], field: 'inCount' | 'outCount' | 'led
 function sample(book: TrendBook, at: number, topics: Record<string, Partial<Figures>>, work = 0): void {
   Array.from(book.begin(at))
   for (const [name, figures] of Object.entries(topics)) book.note(keyOf(topic(name)), { ...IDLE, ...figures })
-  Array.from(book.finish({ spanMs: 10_000, isLeading: true, diskUsedBytes: 1, diskBytes: 2, work }))
+  Array.from(
+    book.finish({ spanMs: 10_000, isLeading: true, hasQueues: true, diskUsedBytes: 1, diskBytes: 2, work }),
+  )
 }
 
 function manyTopics(count: number, figures: Partial<Figures>): Record<string, Partial<Figures>> {
   return Object.fromEntries(Array.from({ length: count }, (_, index) => [`t${index}`, figures]))
 }
+
+describe('the series of a queue', () => {
+  it('survives the samples of a leader that still loads its queues', () => {
+    const [book, key] = [new TrendBook(1e6), keyOf({ kind: 'queue', vhost: '/', name: 'q' })]
+    const kept = [true, false, true].map((hasQueues, index) => {
+      Array.from(book.begin(START + 10 * index))
+      if (index === 0) book.note(key, { ...IDLE, lag: 5 })
+      Array.from(
+        book.finish({ spanMs: 10_000, isLeading: true, hasQueues, diskUsedBytes: 1, diskBytes: 2, work: 0 }),
+      )
+      return book.all.has(key)
+    })
+    assert.deepEqual(kept, [true, true, false])
+  })
+})
 
 describe('a series', () => {
   it('returns its points, and of a cut encoding the whole ones', () => {
