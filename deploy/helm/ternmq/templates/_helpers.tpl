@@ -75,6 +75,9 @@ TERNMQ_{{ regexReplaceAll "([a-z0-9])([A-Z])" (regexReplaceAll "^dLeger" . "dleg
 {{- if and .enabled (eq .type "LoadBalancer") (not (contains "{index}" .host)) }}
 {{- fail "each pod has its own load balancer, so external.host must contain {index}" }}
 {{- end }}
+{{- if and .enabled .sourceRanges (ne .type "LoadBalancer") }}
+{{- fail "external.sourceRanges requires the type LoadBalancer: use a firewall for node ports" }}
+{{- end }}
 {{- end }}
 {{- if and .Values.tls.enforced (not .Values.tls.secretName) }}
 {{- fail "tls.enforced requires tls.secretName" }}
