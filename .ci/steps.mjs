@@ -78,12 +78,12 @@ export const stages = [
     ],
   ],
   [
-    [slow(npm('packed', 'test:packed -- --short')), npm('soak', 'bench -- soak --short')],
     [
+      slow(npm('packed', 'test:packed -- --short')),
+      npm('soak', 'bench -- soak --short'),
       slow(npm('upgrade', 'test:upgrade')),
-      npm('deploy', 'test:deploy -- --short'),
-      npm('browser', 'test:browser -- --size small'),
     ],
+    [npm('deploy', 'test:deploy -- --short'), npm('browser', 'test:browser -- --size small')],
   ],
   // one lane, because some scenarios depend on the speed of the machine
   [

@@ -262,8 +262,7 @@ describe('a message that crosses', () => {
       await test.crash()
       await test.pass(100)
       // a record that is atomic with its entry is held first
-      for (const body of bodies)
-        assert.equal(test.copiesOf(body), hasTopic && body.includes('commit') ? 2 : 1, body)
+      assert.deepEqual(bodies.map(test.copiesOf, test), hasTopic ? [1, 1, 2, 2, 1] : [1, 1, 1, 1])
       if (hasTopic) assert.deepEqual(await test.fixture.bodies('orders'), bodies)
       test.broker.deletions.deleteTopic('orders')
       await sortEarly(test.fixture)

@@ -3,7 +3,7 @@ import { SELECTOR_ARGUMENT } from '../../../broker/exchanges/model/jms-format.ts
 import { NO_FIELDS } from '../../../broker/exchanges/model/table.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import { type Delivery, type Receiver, type Subscription } from '../../../broker/queues/model/receiver.ts'
+import type { Delivery, Receiver, Subscription } from '../../../broker/queues/model/receiver.ts'
 import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
 import { type Destination, destinationAt } from '../../../protocol/jms/destination.ts'
 import type { Selector } from '../../../protocol/sql/selector.ts'

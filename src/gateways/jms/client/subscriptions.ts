@@ -153,15 +153,13 @@ export class Subscriptions {
     const [places, table] = isList(interest) ? interest : []
     if (!isList(places) || !isTable(table))
       return [...bindings.to('queue', queue.name)].filter((each) => each.arguments[JMS_ARGUMENT])
-    return places
-      .filter(isList)
-      .map(([source, key]) => ({
-        source: String(source),
-        key: String(key),
-        arguments: table,
-        kind: 'queue',
-        destination: queue.name,
-      }))
+    return places.filter(isList).map(([source, key]) => ({
+      source: String(source),
+      key: String(key),
+      arguments: table,
+      kind: 'queue',
+      destination: queue.name,
+    }))
   }
 
   #isShared(queue: Queue): boolean {
