@@ -34,7 +34,7 @@ function flagsIn(help: string): string[] {
 }
 
 describe('help', () => {
-  for (const [name, count] of Object.entries({ start: 38, namesrv: 10, broker: 37 })) {
+  for (const [name, count] of Object.entries({ start: 39, namesrv: 10, broker: 38 })) {
     it(`of ternmq ${name} shows ${count} settings, and all with --help-all`, async (t) => {
       const help = await helpOf(t, [name, '--help'])
       assert.equal(await helpOf(t, [name, '-h']), help)

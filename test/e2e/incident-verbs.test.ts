@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { drivers } from '../gateways/drivers/drivers.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { kafkaUser, TOPIC } from '../harness/kafka-user.ts'
@@ -101,7 +102,15 @@ describe('the preview of topic purge', () => {
     const { cli } = await start(t)
     await cli.does('topic perm orders W')
     Object.assign(cli, { isTerminal: true, typed: 'no' })
+    const codes: number[] = []
+    cli.onRequest = ({ code }) => codes.push(code)
     await cli.run('topic', 'purge', 'orders')
+    assert.deepEqual(
+      codes.filter(
+        (code) => code === RequestCode.TERN_PREVIEW_PURGE || code === RequestCode.TERN_PURGE_TOPIC,
+      ),
+      [RequestCode.TERN_PREVIEW_PURGE],
+    )
     assert.match(cli.question, /Lost: up to 3 messages/)
     assert.deepEqual(await cli.sees('topic purge orders --yes', 'messages'), ['3'])
     await cli.does('topic purge missing --yes --if-exists')

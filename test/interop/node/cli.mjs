@@ -7,6 +7,7 @@ import { decodeMessage, encodeMessage } from '../../../dist/protocol/message/mes
 import { runChecks, until } from './checks.mjs'
 import { dashboardChecks } from './cli-dashboard.mjs'
 import { deviceChecks } from './cli-devices.mjs'
+import { incidentChecks } from './cli-incident.mjs'
 import { messageChecks } from './cli-messages.mjs'
 import { mqttChecks } from './cli-mqtt.mjs'
 import { queueChecks } from './cli-queues.mjs'
@@ -718,6 +719,7 @@ const checks = {
   ...reportChecks({ cli, client, send, consume, newTopic, isTernmq }),
   ...mqttChecks({ cli, isTernmq }),
   ...queueChecks({ cli, newTopic, isTernmq }),
+  ...incidentChecks({ broker, cli, consume, isTernmq, newTopic, send }),
 
   // the browser tests have the brokers of TernMQ
   ...(!isTernmq && dashboardChecks({ cli, producer, newTopic, namesrv, credentials })),
