@@ -68,6 +68,20 @@ describe('definitions', () => {
     )
   })
 
+  it("leave out RabbitMQ's exchange for logs, and report only a binding to it", async (t) => {
+    const { api } = await amqpSite(t)
+    const [vhost, name] = ['/', 'amq.rabbitmq.log']
+    const exchanges = [{ vhost, name, type: 'topic', durable: true, internal: true }]
+    await api.expect(204, 'guest POST definitions', { exchanges })
+    const { problems } = await api.expect<DefinitionsReport>(400, 'guest POST definitions', {
+      exchanges,
+      queues: [{ vhost, name: 'logs', durable: true }],
+      bindings: [{ vhost, source: name, destination: 'logs', destination_type: 'queue', routing_key: '#' }],
+    })
+    assert.equal(problems.length, 1)
+    assert.match(JSON.stringify(problems), /binding.*amq\.rabbitmq\.log/)
+  })
+
   it('are taken as far as possible, with a report of the rest', async (t) => {
     const { api } = await amqpSite(t)
     const vhost = '/'

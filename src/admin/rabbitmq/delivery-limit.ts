@@ -30,7 +30,7 @@ export function deliveryLimitRefusal(queue: LimitedQueue, version: string): stri
       : `${RISK} Remove delivery-limit from its policies, or ${ACCEPT}`
   if (policy && limit !== undefined && limit < 0) return undefined
   return (
-    `${RISK} Lift the limit and repeat the command, or ${ACCEPT}. To lift it: rabbitmqctl set_operator_policy ` +
+    `${RISK} Lift the limit, wait 10 s until RabbitMQ reports that, and repeat the command, or ${ACCEPT}. To lift it: rabbitmqctl set_operator_policy ` +
     `-p '${queue.vhost}' --priority 1000 --apply-to quorum_queues ${LIFTING_POLICY} '.*' '{"delivery-limit":-1}'`
   )
 }

@@ -152,6 +152,8 @@ function takePolicy(
 
 function takeExchange({ fields, host }: Item): void {
   const [{ exchanges }, name] = [host(), fields.text('name')]
+  // RabbitMQ exports its own exchanges for logs and events. A binding to a missing one is still reported
+  if (name.startsWith('amq.rabbitmq.')) return
   if (!isBuiltIn(name) || !exchanges.find(name)) exchanges.declare(readExchange(name, fields))
 }
 
