@@ -137,7 +137,7 @@ export const promises: Checks = {
     await keyboard.press('Enter')
     await visitor.page.locator('h1:focus', { hasText: 'by-keyboard' }).waitFor()
     await visitor.page.getByRole('button', { name: 'Edit' }).waitFor()
-    for (let presses = 0; presses < 4; presses++) await keyboard.press('Tab')
+    for (let presses = 0; presses < 5; presses++) await keyboard.press('Tab')
     await keyboard.press('Enter')
     await visitor.dialog.locator('input:focus').waitFor()
     await keyboard.type('by-keyboar')

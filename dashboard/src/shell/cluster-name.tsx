@@ -10,7 +10,7 @@ export function ClusterName(): ReactNode {
   const names = data?.rows?.map(({ cluster }) => cluster).join(', ')
   if (!names) return null
   return (
-    <Text size="xs" fw={600} lh={1.1} lineClamp={2} title={names}>
+    <Text size="xs" fw={600} lh={1.1} lineClamp={2} title={names} style={{ overflowWrap: 'anywhere' }}>
       {names}
     </Text>
   )

@@ -51,9 +51,11 @@ export function Layout({ session }: { readonly session: Session }): ReactNode {
             </Text>
             <ClusterName />
           </Box>
-          <GoTo />
-          <LanguageButton />
-          <ColorButton />
+          <Group gap="xs" wrap="nowrap" flex="none">
+            <GoTo />
+            <LanguageButton />
+            <ColorButton />
+          </Group>
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" inert={!isWide && !isOpen} aria-label={t('Menu')} style={{ overflowY: 'auto' }}>
