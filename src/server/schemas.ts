@@ -1,5 +1,5 @@
 import type { BodySchemas } from '../admin/schemas/body-schemas.ts'
-import { httpGet } from '../base/host/real/http-get.ts'
+import { httpGet } from '../base/host/real/http-calls.ts'
 import { readWrittenFile } from '../base/host/real/written-file.ts'
 import type { Clock } from '../base/host.ts'
 

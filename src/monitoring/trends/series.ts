@@ -1,3 +1,5 @@
+import { Packer, Unpacker } from '../../broker/queues/model/packing.ts'
+
 /** What has happened since the previous point, and the state after it. All are integers of at least 0. */
 export interface Point {
   /** Seconds since 1970. */
@@ -21,17 +23,22 @@ export const ORIGIN: Readonly<Point> = {
   bytes: UNKNOWN_BYTES,
 }
 
-/** Six numbers of at most 8 bytes. */
-const POINT_BYTES_MAX = 48
+const POINT_NUMBERS = 6
+const POINT_BYTES_MAX = 8 * POINT_NUMBERS
+
+/** Twice this is a safe integer. Some network disks report a larger size. */
+const NUMBER_MAX = 2 ** 52 - 1
 
 const NOTHING = new Uint8Array(0)
 
+const packer = new Packer()
+
 /**
- * The points of one subject, oldest first. A point is six varints:
+ * The points of one subject, oldest first. A point is six numbers of `Packer`:
  *
  *     at - previous at | inCount | outCount | lag - previous lag | lagMax - lag | bytes - previous bytes
  *
- * The differences of lag and bytes have their sign in the lowest bit.
+ * The differences of lag and bytes are signed.
  */
 export class Series {
   /** The number of the last sample that has found the subject. */
@@ -45,7 +52,9 @@ export class Series {
   /** Reads what `encoded` has returned. It ignores an incomplete last point. */
   static decode(encoded: Uint8Array): Series {
     const series = new Series()
-    series.replace(pointsIn(encoded))
+    // a byte below 128 ends a number
+    const numbers = encoded.reduce((count, byte) => count + Number(byte < 128), 0)
+    series.replace(pointsIn(encoded, Math.floor(numbers / POINT_NUMBERS)))
     return series
   }
 
@@ -79,72 +88,54 @@ export class Series {
     return pointsIn(this.encoded)
   }
 
-  add({ at, bytes, inCount, lag, lagMax, outCount }: Point): void {
-    this.#write(at - this.#at)
-    this.#write(inCount)
-    this.#write(outCount)
-    this.#write(unsigned(lag - this.#lag))
-    this.#write(lagMax - lag)
-    this.#write(unsigned(bytes - this.#bytes))
-    this.#at = at
-    this.#lag = lag
-    this.#bytes = bytes
+  add(point: Point): void {
+    packer.clear()
+    this.#pack(point)
+    this.#length += packer.buffer.copy(this.#data, this.#length, 0, packer.end)
   }
 
   /** Leaves room for some more points. */
   replace(points: readonly Point[]): void {
-    const old = this.#data
-    if (scratch.length < points.length * POINT_BYTES_MAX)
-      scratch = new Uint8Array(2 * points.length * POINT_BYTES_MAX)
-    this.#data = scratch
-    this.#length = 0
     this.#at = ORIGIN.at
     this.#lag = ORIGIN.lag
     this.#bytes = ORIGIN.bytes
-    for (const point of points) this.add(point)
-    const needed = Math.ceil(this.#length * 1.125) + 2 * POINT_BYTES_MAX
-    this.#data =
-      old.length >= needed && old.length <= needed * 1.25 ? old : new Uint8Array(Math.ceil(needed * 1.1))
-    this.#data.set(scratch.subarray(0, this.#length))
+    packer.clear()
+    for (const point of points) this.#pack(point)
+    const needed = Math.ceil(packer.end * 1.125) + 2 * POINT_BYTES_MAX
+    if (this.#data.length < needed || this.#data.length > needed * 1.25)
+      this.#data = new Uint8Array(Math.ceil(needed * 1.1))
+    this.#length = packer.buffer.copy(this.#data, 0, 0, packer.end)
   }
 
-  #write(value: number): void {
-    let rest = Math.min(Math.max(Math.round(value), 0), Number.MAX_SAFE_INTEGER)
-    for (; rest >= 128; rest = Math.floor(rest / 128)) this.#data[this.#length++] = 128 + (rest % 128)
-    this.#data[this.#length++] = rest
+  #pack({ at, bytes, inCount, lag, lagMax, outCount }: Point): void {
+    packer
+      .number(clamped(at - this.#at))
+      .number(clamped(inCount))
+      .number(clamped(outCount))
+    packer.signed(clamped(lag - this.#lag, -NUMBER_MAX)).number(clamped(lagMax - lag))
+    packer.signed(clamped(bytes - this.#bytes, -NUMBER_MAX))
+    this.#at = at
+    this.#lag = lag
+    this.#bytes = bytes
   }
 }
 
-/** Only used during a call of `replace`. */
-let scratch = NOTHING
+function clamped(value: number, min = 0): number {
+  return Math.min(Math.max(Math.round(value), min), NUMBER_MAX)
+}
 
-function pointsIn(data: Uint8Array): Point[] {
+function pointsIn(data: Uint8Array, countMax = Number.POSITIVE_INFINITY): Point[] {
+  const input = new Unpacker(data)
   const points: Point[] = []
-  let index = 0
-  const read = (): number => {
-    for (let value = 0, factor = 1; ; factor *= 128) {
-      const byte = data[index++] ?? 0
-      value += (byte & 127) * factor
-      if (byte < 128) return value
-    }
-  }
   let { at, bytes, lag } = ORIGIN
-  while (index < data.length) {
-    at += read()
-    const inCount = read()
-    const outCount = read()
-    lag += signed(read())
-    const lagMax = lag + read()
-    bytes += signed(read())
-    if (index <= data.length) points.push({ at, inCount, outCount, lag, lagMax, bytes })
+  while (!input.isAtEnd && points.length < countMax) {
+    at += input.number()
+    const inCount = input.number()
+    const outCount = input.number()
+    lag += input.signed()
+    const lagMax = lag + input.number()
+    bytes += input.signed()
+    points.push({ at, inCount, outCount, lag, lagMax, bytes })
   }
   return points
-}
-
-function unsigned(value: number): number {
-  return value < 0 ? -2 * value - 1 : 2 * value
-}
-
-function signed(value: number): number {
-  return value % 2 === 1 ? -(value + 1) / 2 : value / 2
 }

@@ -32,16 +32,8 @@ const SUBJECT_FIELDS = Object.entries({
 const SHOWN = [
   ...['readQueueNums', 'writeQueueNums', 'perm', 'order', 'attributes', 'force'],
   ...['queueId', 'queueOffset', 'offset', 'commitOffset', 'timestamp', 'id', 'msgId', 'key', 'namespace'],
-  ...[
-    'srcGroup',
-    'destGroup',
-    'readable',
-    'cleanOffset',
-    'clientId',
-    'clientAddr',
-    'mode',
-    'popShareQueueNum',
-  ],
+  ...['srcGroup', 'destGroup', 'readable', 'cleanOffset'],
+  ...['clientId', 'clientAddr', 'mode', 'popShareQueueNum'],
   ...['consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly', 'retryMaxTimes', 'retryQueueNums'],
   ...['isForced', 'slaveAddress', 'successor', 'userType', 'userStatus', 'resource', 'policyType'],
   ...['admin', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm', 'topicPerms', 'groupPerms'],
