@@ -69,15 +69,13 @@ export class Sampler {
 
   /** @returns the sums of the groups */
   async #noteTopics(): Promise<ReadonlyMap<string, Sum>> {
-    const { offsets, stats, topics } = this.broker
+    const { offsets, topics } = this.broker
     const groups = new Map<string, Sum>()
     const [all, sizedFrom] = [topics.all(), this.#sizedFrom]
     let sizedQueues = 0
     for (let index = 0; index < all.length; index++) {
       const topic = all[index] as Topic
-      const inCount = growthOf(this.#ins, topic, topic.puts.count)
-      const outCount = growthOf(this.#outs, topic, stats.withoutGroup.get(topic) ?? 0)
-      const sum = { ...noSum(), inCount, outCount }
+      const sum = this.#sumWithoutGroups(topic)
       for (const state of offsets.statesOf(topic.name)) {
         this.#addReader(topic, state, sum, sumIn(groups, state.group))
         if (this.#slices.isDue(topic.readQueueNums)) await this.#slices.pause()
@@ -90,6 +88,12 @@ export class Sampler {
       if (this.#note(key, { ...sum, bytes })) await this.#slices.pause()
     }
     return groups
+  }
+
+  #sumWithoutGroups(topic: Topic): Sum {
+    const inCount = growthOf(this.#ins, topic, topic.puts.count)
+    const outCount = growthOf(this.#outs, topic, this.broker.stats.withoutGroup.get(topic) ?? 0)
+    return { ...noSum(), inCount, outCount }
   }
 
   /** Undefined if it cannot be read, which must not end the history of the others. */

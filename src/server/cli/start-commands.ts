@@ -128,28 +128,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
   if (alias !== name) command.alias(alias)
   // the quick start of RocketMQ 5 has it, and each broker serves gRPC anyway
   if (parts.hasBroker) command.addOption(new Option('--enable-proxy').hideHelp())
-  if (parts.hasNamesrv && parts.hasBroker)
-    command
-      .option(
-        '--shards <count>',
-        'number of brokers, each in its own process. auto: as many as the store has, or one per core in a new store',
-      )
-      .option(
-        '--replicas <count>',
-        'start a Raft group of this many brokers on this machine, for trials and tests. With --shards, one group per shard',
-      )
-      .addOption(
-        new Option(
-          '--join',
-          'add this empty machine to the cluster of -n. It runs no broker until it gets members',
-        ).conflicts(['shards', 'replicas']),
-      )
-      .addOption(
-        new Option(
-          '--temporary',
-          'for test suites: use free ports and a temporary store, print the addresses as one line of JSON, and end with the parent process',
-        ).conflicts(['join', 'printConfig', 'printMainConfig']),
-      )
+  if (parts.hasNamesrv && parts.hasBroker) addMachineOptions(command)
   command.argument(
     name === 'start' ? '[setting...]' : '[verb...]',
     name === 'start'
@@ -180,6 +159,31 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
       },
     )
   })
+}
+
+/** The options of `start`, which runs all that a machine has. */
+function addMachineOptions(command: Command): void {
+  command
+    .option(
+      '--shards <count>',
+      'number of brokers, each in its own process. auto: as many as the store has, or one per core in a new store',
+    )
+    .option(
+      '--replicas <count>',
+      'start a Raft group of this many brokers on this machine, for trials and tests. With --shards, one group per shard',
+    )
+    .addOption(
+      new Option(
+        '--join',
+        'add this empty machine to the cluster of -n. It runs no broker until it gets members',
+      ).conflicts(['shards', 'replicas']),
+    )
+    .addOption(
+      new Option(
+        '--temporary',
+        'for test suites: use free ports and a temporary store, print the addresses as one line of JSON, and end with the parent process',
+      ).conflicts(['join', 'printConfig', 'printMainConfig']),
+    )
 }
 
 function printedBy({ printConfig, printMainConfig }: Record<string, unknown>): Printed {

@@ -98,10 +98,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   checkMetricsTarget(config)
   checkTierSettings(config)
   warnOfOpenProxyRange(config, host.log)
-  const isOpen = isOpenToOthers(config)
-  const mayCreate = config.autoCreateTopicEnable && (!isOpen || isSet('autoCreateTopicEnable'))
-  if (isOpen && !mayCreate)
-    host.log.info({}, 'autoCreateTopicEnable is off because other machines can reach the broker')
+  const mayCreate = mayCreateTopics(config, isSet('autoCreateTopicEnable'), host.log)
   const unknown = Object.fromEntries(Object.entries(file).filter(([name]) => !isSettingName(name, table)))
   const source = sources.get('brokerName')
   const brokerName = brokerNameFor({ disk, config, source, machine: line.machine })
@@ -129,6 +126,14 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     unchanged: (name) => readSetting(name, given).value,
     role,
   })
+}
+
+function mayCreateTopics(config: Config, isSet: boolean, log: Logger): boolean {
+  const isOpen = isOpenToOthers(config)
+  const mayCreate = config.autoCreateTopicEnable && (!isOpen || isSet)
+  if (isOpen && !mayCreate)
+    log.info({}, 'autoCreateTopicEnable is off because other machines can reach the broker')
+  return mayCreate
 }
 
 function acceptsOddPaths({ disk, log }: Host, config: Config): boolean {

@@ -31,15 +31,21 @@ export function portDefaultsOf(
   const defaults: Record<string, number | string> = {}
   const isAnyPort = areFree || config.listenPort === 0
   for (const protocol of list) {
-    const { modeSetting, portSetting, usual } = protocol.listener
-    if (isSet(portSetting)) {
-      if (modeSetting !== undefined && !isSet(modeSetting)) defaults[modeSetting] = 'required'
-    } else if (modeSetting !== undefined) {
-      if (isAnyPort) defaults[portSetting] = 0
-    } else if (usual && isChosen(protocol, config.protocols))
-      defaults[portSetting] = isAnyPort ? 0 : usual.port
+    const { modeSetting, portSetting } = protocol.listener
+    const port = isSet(portSetting) ? undefined : defaultPortOf(protocol, config, isAnyPort)
+    if (port !== undefined) defaults[portSetting] = port
+    if (isSet(portSetting) && modeSetting !== undefined && !isSet(modeSetting))
+      defaults[modeSetting] = 'required'
   }
   return defaults
+}
+
+/** Undefined if the default of the setting applies. */
+function defaultPortOf(protocol: Protocol, config: Config, isAnyPort: boolean): number | undefined {
+  const { modeSetting, usual } = protocol.listener
+  if (modeSetting !== undefined) return isAnyPort ? 0 : undefined
+  if (!usual || !isChosen(protocol, config.protocols)) return undefined
+  return isAnyPort ? 0 : usual.port
 }
 
 /**
