@@ -1,6 +1,7 @@
 // Chooses steps of steps.mjs by the arguments of .ci/run, and runs them.
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { runStages } from './run-stages.mjs'
@@ -26,6 +27,7 @@ else if (unknown !== undefined) {
   process.exitCode = 2
 } else {
   useCache()
+  leaveCertificatesToNpm()
   const isPassed = await runStages(stages.map((lanes) => lanes.map((lane) => lane.filter(isChosen))))
   process.exitCode = isPassed ? 0 : 1
 }
@@ -39,4 +41,16 @@ function useCache() {
   env.PATH = `${env.PATH}:${env.CI_TOOLS}/bin`
   // Maven ends before the optimizing compiler pays off
   env.MAVEN_OPTS = `-XX:TieredStopAtLevel=1 ${env.MAVEN_OPTS ?? ''}`
+}
+
+/**
+ * Each Node.js process parses NODE_EXTRA_CA_CERTS at its start, which can take longer than the rest of a command.
+ * Only npm reaches other machines, and it ignores the variable if it has a `cafile`.
+ */
+function leaveCertificatesToNpm() {
+  const cafile = execFileSync('npm', ['config', 'get', 'cafile'], { encoding: 'utf8' }).trim()
+  if (!existsSync(cafile)) return
+  // for steps with another home folder
+  process.env.npm_config_cafile = cafile
+  delete process.env.NODE_EXTRA_CA_CERTS
 }

@@ -58,7 +58,7 @@ export function registryAccess(folder: string): { mounts: Mount[]; env: Variable
   })
   const registry = execFileSync('npm', ['config', 'get', 'registry'], { encoding: 'utf8' }).trim()
   const env = { npm_config_registry: registry, npm_config_update_notifier: 'false' }
-  const source = process.env.NODE_EXTRA_CA_CERTS
+  const source = process.env.npm_config_cafile ?? process.env.NODE_EXTRA_CA_CERTS
   if (!source) return { mounts, env }
   const target = '/etc/registry-ca.pem'
   return {
