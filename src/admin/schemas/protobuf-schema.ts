@@ -1,18 +1,14 @@
 import { basename } from 'node:path'
 import protobuf from 'protobufjs'
-import { messageOf } from '../../base/errors.ts'
 import type { Allowance, Decoded } from './body-schemas.ts'
 import { undecodable } from './budget.ts'
+import { BUILT_IN_FILES } from './protobuf-built-ins.ts'
+import { addFile, invalid, type Outline } from './protobuf-file.ts'
 import { readMessage } from './protobuf-reader.ts'
 import { SCHEMA_PARTS_MAX, type Schema, type SchemaText } from './schema.ts'
 
 /** Imports that registries and compilers have built in, so that they are often not supplied. */
 const BUILT_IN = /^(google|confluent)\//
-
-const DECIMAL = {
-  name: 'confluent/type/decimal.proto',
-  text: 'syntax = "proto3"; package confluent.type; message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }',
-}
 
 const INDEXES_MAX = 32
 
@@ -27,10 +23,8 @@ export function protobufSchema(
   typeName?: string,
 ): Schema {
   const root = new protobuf.Root()
-  const parsed = parse(main, root)
-  // before the imports add their messages to the same package
-  const messages = messagesOf(parsed.package ? root.define(parsed.package) : root)
-  addImports(root, { main, parsed }, imported)
+  const { imports, messages } = addFile(main, root)
+  addImports(root, { main, imports }, imported)
   try {
     readUnknownTypesAsBytes(root, root)
     // options extend the messages of descriptor.proto, which bodies do not need
@@ -41,14 +35,17 @@ export function protobufSchema(
   }
   return {
     plain(bytes, allowance) {
-      const type = typeName === undefined ? messages.length === 1 && messages[0] : root.lookup(typeName)
+      const names = messages.map(({ name }) => name)
+      const type =
+        typeName === undefined ? names.length === 1 && root.lookup(`.${names[0]}`) : root.lookup(typeName)
       if (type instanceof protobuf.Type) return decoded(type, bytes, allowance)
-      const names = messages.map(({ fullName }) => fullName.slice(1)).join(', ') || 'none'
-      throw undecodable(`set type to one of the messages of ${basename(main.name)}: ${names}`)
+      throw undecodable(
+        `set type to one of the messages of ${basename(main.name)}: ${names.join(', ') || 'none'}`,
+      )
     },
     framed(bytes, allowance) {
       const reader = protobuf.Reader.create(bytes)
-      const type = indexedMessage(messages, reader)
+      const type = root.lookupType(`.${indexedMessage(messages, reader).name}`)
       return decoded(type, bytes.subarray(reader.pos), allowance)
     },
   }
@@ -59,26 +56,22 @@ function decoded(type: protobuf.Type, bytes: Buffer, allowance: Allowance): Deco
 }
 
 /** Confluent's message indexes: their count, then the position at each level of nesting. No indexes mean [0]. */
-function indexedMessage(messages: readonly protobuf.Type[], reader: protobuf.Reader): protobuf.Type {
+function indexedMessage(messages: readonly Outline[], reader: protobuf.Reader): Outline {
   const count = reader.sint32()
   if (count < 0 || count > INDEXES_MAX) throw undecodable(`it announces ${count} message indexes`)
   const [first = 0, ...inner] = Array.from({ length: count }, () => reader.sint32())
   let type = messages[first]
-  for (const index of inner) type = type && messagesOf(type)[index]
+  for (const index of inner) type = type?.nested[index]
   if (!type) throw undecodable(`there is no message with the indexes ${[first, ...inner].join(', ')}`)
   return type
 }
 
-function messagesOf({ nestedArray }: protobuf.NamespaceBase): protobuf.Type[] {
-  return nestedArray.filter((each) => each instanceof protobuf.Type)
-}
-
 function addImports(
   root: protobuf.Root,
-  { main, parsed }: { readonly main: SchemaText; readonly parsed: protobuf.IParserResult },
+  { main, imports }: { readonly main: SchemaText; readonly imports: readonly string[] },
   imported: (name: string) => SchemaText | undefined,
 ): void {
-  const names = new Set(importsOf(parsed))
+  const names = new Set(imports)
   const added = new Set([main.name])
   // the loop also visits the names that it adds
   for (const name of names) {
@@ -92,18 +85,14 @@ function addImports(
     const file = imported(name) ?? standIn(name, main)
     if (added.has(file.name)) continue
     added.add(file.name)
-    for (const each of importsOf(parse(file, root))) names.add(each)
+    for (const each of addFile(file, root).imports) names.add(each)
   }
 }
 
-/** The types of other built-in imports than the decimal are read as bytes. */
+/** Most other files of Google and Confluent declare only options. Their messages are read as bytes. */
 function standIn(name: string, main: SchemaText): SchemaText {
-  if (BUILT_IN.test(name)) return name === DECIMAL.name ? DECIMAL : { name, text: '' }
+  if (BUILT_IN.test(name)) return { name, text: BUILT_IN_FILES.get(name) ?? '' }
   throw undecodable(`${basename(main.name)} needs the import ${name}, which was not found`)
-}
-
-function importsOf({ imports = [], weakImports = [] }: protobuf.IParserResult): string[] {
-  return [...imports, ...weakImports]
 }
 
 function readUnknownTypesAsBytes(root: protobuf.Root, object: protobuf.ReflectionObject): void {
@@ -113,16 +102,4 @@ function readUnknownTypesAsBytes(root: protobuf.Root, object: protobuf.Reflectio
     for (const each of object.fieldsArray) readUnknownTypesAsBytes(root, each)
   if (object instanceof protobuf.Namespace)
     for (const each of object.nestedArray) readUnknownTypesAsBytes(root, each)
-}
-
-function parse(file: SchemaText, root: protobuf.Root): protobuf.IParserResult {
-  try {
-    return protobuf.parse(file.text, root, { keepCase: true })
-  } catch (cause) {
-    throw invalid(file, cause)
-  }
-}
-
-function invalid({ name }: SchemaText, cause: unknown): Error {
-  return undecodable(`${basename(name)} is not a valid Protobuf schema: ${messageOf(cause)}`, cause)
 }

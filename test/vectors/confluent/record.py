@@ -1,5 +1,5 @@
 """Writes vectors.json with Confluent's serializers and their mock registry. Run it in this folder, after
-pip install 'confluent-kafka[avro,protobuf,schemaregistry]' grpcio-tools"""
+pip install 'confluent-kafka[avro,protobuf,schemaregistry]' grpcio-tools googleapis-common-protos"""
 import json, subprocess, sys, tempfile
 from datetime import date, datetime, time, timezone
 from decimal import Decimal
@@ -10,11 +10,14 @@ from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegis
 from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
+from google.type import date_pb2
 
+GOOGLE_TYPES = Path(date_pb2.__file__).parents[2]
 generated = tempfile.TemporaryDirectory()
-subprocess.run([sys.executable, '-m', 'grpc_tools.protoc', '-I.', f'--python_out={generated.name}',
-                'shop/money.proto', 'shop/payment.proto'], check=True)
+subprocess.run([sys.executable, '-m', 'grpc_tools.protoc', '-I.', f'-I{GOOGLE_TYPES}', f'--python_out={generated.name}',
+                'shop/money.proto', 'shop/payment.proto', 'shop/invoice.proto'], check=True)
 sys.path.insert(0, generated.name)
+from shop.invoice_pb2 import Invoice
 from shop.payment_pb2 import Payment, Refund
 
 client = SchemaRegistryClient.new_client({'url': 'mock://'})
@@ -22,10 +25,12 @@ bodies, responses = {}, {}
 
 
 def respond(path, schema, file):
-    """A real registry returns Protobuf as text. The mock keeps the descriptor that the serializer has sent."""
+    """Confluent's registry returns Protobuf as text. Its mock and Apicurio keep the descriptor of the serializer."""
+    if path in responses:
+        return
     references = [each for each in schema.references or [] if not each.name.startswith('google/')]
     responses[path] = {'schema': Path(file).read_text() if file else schema.schema_str}
-    if file:
+    if schema.schema_type == 'PROTOBUF':
         responses[path]['schemaType'] = 'PROTOBUF'
     if references:
         responses[path]['references'] = [each.to_dict() for each in references]
@@ -65,6 +70,10 @@ payment = Payment(payment_id=2**64 - 1, state='PAID', amount={'currency': 'EUR',
 for name, value in [('payment', payment), ('refund', Refund(reason={'text': 'late'})),
                     ('reason', Refund.Reason(text='late'))]:
     record(name, ProtobufSerializer(type(value), client), value, 'shop/payment.proto')
+
+invoice = Invoice(payment=payment, day={'year': 2026, 'month': 3, 'day': 4}, due='FRIDAY', labels={'a': 'b'})
+for name, value in [('invoice', invoice), ('line', Invoice.Line(text='rent'))]:
+    record(name, ProtobufSerializer(type(value), client), value)
 
 vectors = {'confluentKafka': confluent_kafka.__version__, 'bodies': bodies, 'responses': responses}
 Path('vectors.json').write_text(json.dumps(vectors, indent=2) + '\n')

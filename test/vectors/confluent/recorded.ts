@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 /** Has the schema files. */
 export const FOLDER = resolve('test/vectors/confluent')
 
-type Name = 'order' | 'key' | 'raw' | 'customer' | 'payment' | 'refund' | 'reason'
+type Name = 'order' | 'key' | 'raw' | 'customer' | 'payment' | 'refund' | 'reason' | 'invoice' | 'line'
 
 const vectors: { bodies: Record<Name, string>; responses: Record<string, object> } = JSON.parse(
   readFileSync(`${FOLDER}/vectors.json`, 'utf8'),

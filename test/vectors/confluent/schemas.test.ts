@@ -8,6 +8,7 @@ import { DecodedRows } from '#ternmq/admin/messages/decoded-rows.ts'
 import { displayed } from '#ternmq/admin/output/displayed.ts'
 import type { Decoded, Origin } from '#ternmq/admin/schemas/body-schemas.ts'
 import { OperatorSchemas } from '#ternmq/admin/schemas/operator-schemas.ts'
+import { BUILT_IN_FILES } from '#ternmq/admin/schemas/protobuf-built-ins.ts'
 import type { VerbContext } from '#ternmq/admin/verb.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Get } from '#ternmq/base/http-client.ts'
@@ -85,6 +86,12 @@ const [plainOrder, plainPayment] = [recorded('order').subarray(5), recorded('pay
 describe("bodies of Confluent's serializers", () => {
   it('have the fields that were serialized, also with references and message indexes', async () => {
     const setup = new Setup()
+    const invoice = {
+      labels: { a: 'b' },
+      payment: PAYMENT,
+      day: { year: 2026, month: 3, day: 4 },
+      due: 'FRIDAY',
+    }
     for (const [name, format, type, value] of [
       ['order', 'avro', 'shop.Order', ORDER],
       ['key', 'avro', 'string', 'c-2'],
@@ -93,6 +100,9 @@ describe("bodies of Confluent's serializers", () => {
       ['payment', 'protobuf', 'shop.Payment', PAYMENT],
       ['refund', 'protobuf', 'shop.Refund', { reason: { text: 'late' } }],
       ['reason', 'protobuf', 'shop.Refund.Reason', { text: 'late' }],
+      // the registry has these as descriptors
+      ['invoice', 'protobuf', 'shop.Invoice', invoice],
+      ['line', 'protobuf', 'shop.Invoice.Line', { text: 'rent' }],
     ] as const) {
       const schemaId = recorded(name).readInt32BE(1)
       assert.deepEqual(await setup.decode(recorded(name)), { schemaId, format, type, value })
@@ -141,8 +151,25 @@ describe('Protobuf', () => {
       message M { confluent.type.Decimal d = 1 [(confluent.field_meta) = { doc: "x" }]; google.type.Date day = 2; }`
     assert.deepEqual(await new Setup().protobuf(schema, '0a050a017b180212021801'), {
       d: '1.23',
-      day: '0x1801',
+      day: { year: 0, month: 0, day: 1 },
     })
+    const imports = [...BUILT_IN_FILES.keys()].map((name) => `import "${name}";`).join('')
+    const all = `${imports} message M { optional google.type.Month month = 1; }`
+    assert.deepEqual(await new Setup().protobuf(all, '080c'), { month: 'DECEMBER' })
+  })
+
+  it('gives fields or a reason for a changed descriptor', async () => {
+    const path = `schemas/ids/${recorded('invoice').readInt32BE(1)}`
+    const response = responses[path] as { schema: string }
+    const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 })
+    const property = fc.asyncProperty(changes, async (list) => {
+      const [setup, bytes] = [new Setup(), Buffer.from(response.schema, 'base64')]
+      for (const [at, byte] of list) bytes[at % bytes.length] = byte
+      setup.responses[path] = { ...response, schema: bytes.toString('base64') }
+      const decoded = await setup.decode(recorded('invoice'))
+      assert.ok(decoded && JSON.stringify(decoded).length < 10_000)
+    })
+    await fc.assert(property, { seed: 1, numRuns: 50 })
   })
 })
 
@@ -263,7 +290,7 @@ describe('hostile input', () => {
   it('gets no text of a schema but identifiers into generated code', async (t) => {
     const setup = new Setup()
     // loads the libraries
-    for (const name of ['order', 'payment'] as const) await setup.decode(recorded(name))
+    for (const name of ['order', 'payment', 'invoice'] as const) await setup.decode(recorded(name))
     const compiled = t.mock.method(globalThis, 'Function')
     const code = 'a;globalThis.planted=1;//'
     const record = { type: 'record', name: 'R', fields: [{ name: 'a', type: 'int' }] }
@@ -282,6 +309,7 @@ describe('hostile input', () => {
     const schema = `option (a).__proto__.planted = 1; option (b).constructor.prototype.planted = 1;
       message M { optional string constructor = 1 [default = "${code}", json_name = "${code}"]; }`
     assert.deepEqual(await setup.protobuf(schema, '0a0161'), { constructor: 'a' })
+    await setup.decode(recorded('line'))
     assert.equal(compiled.mock.callCount(), count)
     assert.ok(!('planted' in globalThis))
   })
