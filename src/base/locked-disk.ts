@@ -138,6 +138,15 @@ export class LockedDisk implements Disk {
     return (await this.#disk.isLost?.(path, position, others)) ?? false
   }
 
+  readPageSync(path: string, position: number): Buffer | undefined {
+    this.#check()
+    return this.#disk.readPageSync?.(path, position)
+  }
+
+  async readPage(path: string, position: number): Promise<Buffer | undefined> {
+    return this.#disk.readPage?.(path, position)
+  }
+
   get refusesPipes(): boolean {
     return this.#disk.refusesPipes ?? false
   }

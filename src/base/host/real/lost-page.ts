@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import { errnoOf } from '../../errors.ts'
 import { PAGE_BYTES } from '../../host.ts'
 import { alignedBuffer } from '../zero-tail.ts'
+import { DEVICE_ERRORS } from './device-bytes.ts'
 
 /**
  * Distances, in pages, of the neighbours that are read to test the device. Near ones come first,
@@ -15,11 +16,8 @@ const NEIGHBOURS = [-1, 1, -16, 16, -256, 256] as const
  */
 const FAILURES_MAX = 4
 
-/**
- * Errors for a page that the device cannot read. With direct reads Linux returns others than EIO
- * too.
- */
-const LOST: ReadonlySet<string | undefined> = new Set(['EIO', 'ENODATA', 'EILSEQ'])
+/** An aligned buffer that no read uses now. Each one reserves gigabytes of addresses. */
+let spare: Buffer | undefined
 
 interface Page {
   readonly path: string
@@ -32,50 +30,64 @@ interface Page {
  */
 type Outcome = 'data' | 'zeros' | 'lost' | 'failed'
 
+/** The bytes of a page, or why there are none. */
+type Read = Buffer | 'lost' | 'failed'
+
 /** See `Disk.isLostSync`. */
 export function isPageLostSync(path: string, at: number, others: readonly string[]): boolean {
-  const { O_RDONLY, O_DIRECT } = fs.constants
-  // O_DIRECT is not available on every system
-  if (O_DIRECT === undefined) return false
-  const buffer = alignedBuffer().subarray(0, PAGE_BYTES)
-  const readPage = (page: Page): Outcome => {
-    let handle: number | undefined
-    try {
-      handle = fs.openSync(page.path, O_RDONLY | O_DIRECT)
-      return outcomeOf(buffer.subarray(0, fs.readSync(handle, buffer, 0, PAGE_BYTES, page.at)))
-    } catch (error) {
-      return LOST.has(errnoOf(error)) ? 'lost' : 'failed'
-    } finally {
-      if (handle !== undefined) fs.closeSync(handle)
-    }
-  }
   const steps = probe({ path, at }, others)
   let step = steps.next()
-  while (!step.done) step = steps.next(readPage(step.value))
+  while (!step.done) step = steps.next(outcomeOf(readDirectSync(step.value)))
   return step.value
 }
 
 /** Like `isPageLostSync`, without blocking the event loop. */
 export async function isPageLost(path: string, at: number, others: readonly string[]): Promise<boolean> {
-  const { O_RDONLY, O_DIRECT } = fs.constants
-  if (O_DIRECT === undefined) return false
-  const buffer = alignedBuffer().subarray(0, PAGE_BYTES)
-  const readPage = async (page: Page): Promise<Outcome> => {
-    let handle: fs.promises.FileHandle | undefined
-    try {
-      handle = await fs.promises.open(page.path, O_RDONLY | O_DIRECT)
-      const { bytesRead } = await handle.read(buffer, 0, PAGE_BYTES, page.at)
-      return outcomeOf(buffer.subarray(0, bytesRead))
-    } catch (error) {
-      return LOST.has(errnoOf(error)) ? 'lost' : 'failed'
-    } finally {
-      await handle?.close()
-    }
-  }
   const steps = probe({ path, at }, others)
   let step = steps.next()
-  while (!step.done) step = steps.next(await readPage(step.value))
+  while (!step.done) step = steps.next(outcomeOf(await readDirect(step.value)))
   return step.value
+}
+
+/** Reads a page past the page cache. */
+export function readDirectSync({ path, at }: Page): Read {
+  const { O_RDONLY, O_DIRECT } = fs.constants
+  // O_DIRECT is not available on every system
+  if (O_DIRECT === undefined) return 'failed'
+  const buffer = spare ?? alignedBuffer()
+  let handle: number | undefined
+  try {
+    handle = fs.openSync(path, O_RDONLY | O_DIRECT)
+    return Buffer.from(buffer.subarray(0, fs.readSync(handle, buffer, 0, PAGE_BYTES, at)))
+  } catch (error) {
+    return failureOf(error)
+  } finally {
+    spare = buffer
+    if (handle !== undefined) fs.closeSync(handle)
+  }
+}
+
+/** Like `readDirectSync`, without blocking the event loop. */
+export async function readDirect({ path, at }: Page): Promise<Read> {
+  const { O_RDONLY, O_DIRECT } = fs.constants
+  if (O_DIRECT === undefined) return 'failed'
+  const buffer = spare ?? alignedBuffer()
+  spare = undefined
+  let handle: fs.promises.FileHandle | undefined
+  try {
+    handle = await fs.promises.open(path, O_RDONLY | O_DIRECT)
+    const { bytesRead } = await handle.read(buffer, 0, PAGE_BYTES, at)
+    return Buffer.from(buffer.subarray(0, bytesRead))
+  } catch (error) {
+    return failureOf(error)
+  } finally {
+    spare = buffer
+    await handle?.close()
+  }
+}
+
+function failureOf(error: unknown): Read {
+  return DEVICE_ERRORS.has(errnoOf(error)) ? 'lost' : 'failed'
 }
 
 /**
@@ -105,8 +117,9 @@ function* isLostNextTo(page: Page, reference: Page): Generator<Page, boolean, Ou
   return (yield page) === 'lost' && (yield reference) === 'data'
 }
 
-function outcomeOf(bytes: Buffer): Outcome {
-  return bytes.some((byte) => byte !== 0) ? 'data' : 'zeros'
+function outcomeOf(read: Read): Outcome {
+  if (typeof read === 'string') return read
+  return read.some((byte) => byte !== 0) ? 'data' : 'zeros'
 }
 
 function isOnSameDevice(path: string, other: string): boolean {

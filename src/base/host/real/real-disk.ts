@@ -10,7 +10,7 @@ import { isOnDevice } from './device-bytes.ts'
 import { deviceReadsOfThread } from './device-reads.ts'
 import { diskSpaceOf } from './disk-space.ts'
 import { retryInUse } from './in-use.ts'
-import { isPageLost, isPageLostSync } from './lost-page.ts'
+import { isPageLost, isPageLostSync, readDirect, readDirectSync } from './lost-page.ts'
 import { makeDirs } from './make-dirs.ts'
 import { mountOf } from './mount-table.ts'
 import { checkFileUnlocked, lockFile, lockFileSync } from './real-disk-lock.ts'
@@ -118,6 +118,16 @@ export class RealDisk implements Disk {
 
   isLost(path: string, position: number, others: readonly string[]): Promise<boolean> {
     return isPageLost(path, position, others)
+  }
+
+  readPageSync(path: string, position: number): Buffer | undefined {
+    const read = readDirectSync({ path, at: position })
+    return typeof read === 'string' ? undefined : read
+  }
+
+  async readPage(path: string, position: number): Promise<Buffer | undefined> {
+    const read = await readDirect({ path, at: position })
+    return typeof read === 'string' ? undefined : read
   }
 
   renameSync(from: string, to: string): void {

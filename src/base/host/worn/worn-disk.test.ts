@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { type Disk, type File, type Logger, PAGE_BYTES } from '../../host.ts'
+import { type Disk, type File, type Logger, type OpenMode, PAGE_BYTES } from '../../host.ts'
 import { FaultyDisk } from '../simulated/faulty-disk.ts'
 import { VirtualClock } from '../simulated/virtual-clock.ts'
 import { WornDisk } from './worn-disk.ts'
@@ -61,7 +61,40 @@ async function read(file: File, position = 0, length = SIZE_BYTES + 5000): Promi
   return target.subarray(0, await file.read(target, position))
 }
 
+/** A page cache that holds a whole file as one unit, so that each read fails if one page is lost. */
+class CoarseDisk extends FaultyDisk {
+  override openSync(path: string, mode: OpenMode): File {
+    const file = super.openSync(path, mode)
+    const [readSync, whole] = [file.readSync.bind(file), Buffer.alloc(SIZE_BYTES)]
+    file.readSync = (target, position) => readSync(whole, 0) && readSync(target, position)
+    file.read = async (target, position) => file.readSync(target, position)
+    return file
+  }
+
+  readPageSync(path: string, position: number): Buffer | undefined {
+    if (this.isLostSync(path, position)) return undefined
+    return readSync(super.openSync(path, 'read'), position, PAGE_BYTES)
+  }
+
+  async readPage(path: string, position: number): Promise<Buffer | undefined> {
+    return this.readPageSync(path, position)
+  }
+}
+
 describe('WornDisk', () => {
+  it('reads the pages that fail only because the page cache joins them with a lost one', async () => {
+    for (const readAll of [readSync, read]) {
+      const disk = new CoarseDisk({ clock: new VirtualClock(0) })
+      const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
+      file.writeSync([CONTENT], 0)
+      file.datasyncSync()
+      assert(disk.lose('/f', 2 * PAGE_BYTES))
+      assert.deepEqual(await readAll(file, 100), without(2).subarray(100))
+      assert.deepEqual(await readAll(file, 5, 10), CONTENT.subarray(5, 15))
+      assert.deepEqual(await readAll(file, SIZE_BYTES + 1, 10), Buffer.alloc(0))
+    }
+  })
+
   it('reads lost pages as zeros, and checks and logs each of them once', async () => {
     for (const readAll of [readSync, read]) {
       const { disk, file, lines, seen } = worn(1, 4)

@@ -1,5 +1,5 @@
 import { errnoOf } from '../../errors.ts'
-import { type File, PAGE_BYTES } from '../../host.ts'
+import { type Disk, type File, PAGE_BYTES } from '../../host.ts'
 import type { LostPages } from './lost-pages.ts'
 
 const ZEROS = Buffer.alloc(PAGE_BYTES)
@@ -10,6 +10,13 @@ interface Part {
   readonly position: number
 }
 
+interface WornParts {
+  readonly disk: Pick<Disk, 'readPage' | 'readPageSync'>
+  readonly lost: LostPages
+  /** Whether a synchronous read may wait for the device to find out which pages are lost. */
+  readonly mayWait: () => boolean
+}
+
 /**
  * A file on a disk that may lose pages. Lost pages read as zeros, which readers treat like any
  * other damage, and are readable again after they are written. If the whole device is unavailable,
@@ -18,16 +25,14 @@ interface Part {
 export class WornFile implements File {
   readonly #file: File
   readonly #path: string
+  readonly #disk: WornParts['disk']
   readonly #lost: LostPages
   readonly #mayWait: () => boolean
 
-  /**
-   * @param mayAsk whether a synchronous read may wait for the device to find out which pages are
-   *   lost
-   */
-  constructor(file: File, path: string, lost: LostPages, mayWait: () => boolean) {
+  constructor(file: File, path: string, { disk, lost, mayWait }: WornParts) {
     this.#file = file
     this.#path = path
+    this.#disk = disk
     this.#lost = lost
     this.#mayWait = mayWait
   }
@@ -141,9 +146,11 @@ export class WornFile implements File {
     try {
       return this.#file.readSync(target, position)
     } catch (error) {
-      const isLost =
-        errnoOf(error) === 'EIO' && this.#mayWait() && this.#lost.isLostSync(this.#path, position)
-      if (!isLost) throw error
+      if (errnoOf(error) !== 'EIO' || !this.#mayWait()) throw error
+      const within = position % PAGE_BYTES
+      const page = this.#disk.readPageSync?.(this.#path, position - within)
+      if (page) return page.subarray(within).copy(target)
+      if (!this.#lost.isLostSync(this.#path, position)) throw error
       return this.#zeros(target, position)
     }
   }
@@ -152,7 +159,11 @@ export class WornFile implements File {
     try {
       return await this.#file.read(target, position)
     } catch (error) {
-      if (errnoOf(error) !== 'EIO' || !(await this.#lost.isLost(this.#path, position))) throw error
+      if (errnoOf(error) !== 'EIO') throw error
+      const within = position % PAGE_BYTES
+      const page = await this.#disk.readPage?.(this.#path, position - within)
+      if (page) return page.subarray(within).copy(target)
+      if (!(await this.#lost.isLost(this.#path, position))) throw error
       return this.#zeros(target, position)
     }
   }
