@@ -3,13 +3,16 @@ import { errnoOf, messageOf } from '../../base/errors.ts'
 import { type WrittenFile, writtenText } from '../../base/written/text.ts'
 import type { Allowance, BodySchemas, Decoded, Origin, SchemaSources } from './body-schemas.ts'
 import { undecodable } from './budget.ts'
-import { SCHEMA_CHARACTERS_MAX, type SchemaText } from './schema.ts'
+import { SCHEMA_CHARACTERS_MAX, type Schema, type SchemaText } from './schema.ts'
 import { type Loaded, RETRY_MS, SchemaCache } from './schema-cache.ts'
 import { SchemaRegistry } from './schema-registry.ts'
 import { readSchemasFile, type SchemaFile, type SchemasFile } from './schemas-file.ts'
 
 /** Confluent's wire format begins with a zero byte, and the id of the schema as int32, big-endian. */
 const HEADER_BYTES = 5
+
+/** Kafka's LongSerializer writes keys that begin with a zero byte too. */
+const LONG_BYTES = 8
 
 const BODY_BYTES_MAX = 1024 * 1024
 const REASON_LENGTH_MAX = 400
@@ -44,9 +47,9 @@ export class OperatorSchemas implements BodySchemas {
       // plain Avro can begin with a zero byte too, so the file comes first
       const plain = file && (await this.#plain(file, bytes, allowance).catch(failure))
       if (!(registry && id) || (plain && !('error' in plain))) return plain
-      const schema = await registry.schemaOf(id)
-      const rest = bytes.subarray(HEADER_BYTES)
-      return { schemaId: id, ...matched(`schema ${id}`, () => schema.framed(rest, allowance)) }
+      const mayBeLong = part === 'key' && bytes.length === LONG_BYTES
+      const registered = await framed(registry.schemaOf(id, mayBeLong), bytes, allowance).catch(failure)
+      return mayBeLong && 'error' in registered ? plain : registered
     } catch (error) {
       return failure(error)
     }
@@ -105,6 +108,12 @@ export class OperatorSchemas implements BodySchemas {
 /** 0 if there is none. Ids begin at 1, so small binary numbers are not mistaken for a header. */
 function schemaIdOf(bytes: Buffer): number {
   return bytes.length >= HEADER_BYTES && bytes[0] === 0 ? Math.max(0, bytes.readInt32BE(1)) : 0
+}
+
+async function framed(loading: Promise<Schema>, bytes: Buffer, allowance: Allowance): Promise<Decoded> {
+  const [schemaId, schema] = [schemaIdOf(bytes), await loading]
+  const rest = bytes.subarray(HEADER_BYTES)
+  return { schemaId, ...matched(`schema ${schemaId}`, () => schema.framed(rest, allowance)) }
 }
 
 function matched(schema: string, read: () => Decoded): Decoded {

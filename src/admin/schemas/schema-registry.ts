@@ -31,7 +31,7 @@ export class SchemaRegistry {
   readonly access: RegistryAccess
   readonly #sources: SchemaSources
   readonly #cache: SchemaCache<number>
-  #window = { untilMs: 0, lookups: 0 }
+  #window = { untilMs: 0, lookups: 0, guesses: 0 }
   /** Without it, a list would wait for the timeout once for each id. */
   #outage: { readonly untilMs: number; readonly error: MqError } | undefined
 
@@ -42,21 +42,24 @@ export class SchemaRegistry {
     this.#cache = new SchemaCache(sources.clock, Number.POSITIVE_INFINITY)
   }
 
-  /** @throws MqError */
-  schemaOf(id: number): Promise<Schema> {
+  /**
+   * @param isGuess whether the id may be other data. Guesses have their own limit, so that they hold up no body
+   * @throws MqError
+   */
+  schemaOf(id: number, isGuess: boolean): Promise<Schema> {
     return this.#cache.get(id, async () => {
-      this.#admit()
+      this.#admit(isGuess ? 'guesses' : 'lookups')
       const stop = new AbortController()
       const timer = this.#sources.clock.after(TIMEOUT_MS, () => stop.abort())
       return this.#load(id, stop.signal).finally(() => timer.cancel())
     })
   }
 
-  #admit(): void {
+  #admit(kind: 'lookups' | 'guesses'): void {
     const nowMs = this.#sources.clock.monoMs()
     if (this.#outage && nowMs < this.#outage.untilMs) throw this.#outage.error
-    if (nowMs >= this.#window.untilMs) this.#window = { untilMs: nowMs + RETRY_MS, lookups: 0 }
-    if (++this.#window.lookups > LOOKUPS_MAX)
+    if (nowMs >= this.#window.untilMs) this.#window = { untilMs: nowMs + RETRY_MS, lookups: 0, guesses: 0 }
+    if (++this.#window[kind] > LOOKUPS_MAX)
       throw undecodable(
         `more than ${LOOKUPS_MAX} schema ids were looked up. Try again in ${RETRY_MS / 1000} s`,
       )

@@ -231,6 +231,17 @@ describe('the schema registry', () => {
     await refuses(setup.shown(recorded('key')), /more than 200 schema ids/)
   })
 
+  it('leaves keys that are plain longs as they are, and still has lookups for bodies', async () => {
+    const setup = new Setup()
+    const key = (whole: Buffer) =>
+      setup.schemas.decode({ whole }, { kind: 'topics', names: ['other'], part: 'key' }, { left: 1000 })
+    const short = { schemaId: 2, format: 'avro', type: 'string', value: 'ab' }
+    assert.deepEqual(await key(framed(2, '046162')), short)
+    for (let id = 100; id < 400; id++) assert.equal(await key(framed(id, '000000')), undefined)
+    assert.equal(setup.asked.length, 200)
+    assert.deepEqual(await setup.shown(recorded('order')), ORDER)
+  })
+
   it('holds up a list for one timeout', async () => {
     const setup = new Setup()
     setup.get = (_, { signal }) => new Promise((_, reject) => signal.addEventListener('abort', reject))
