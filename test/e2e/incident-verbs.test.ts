@@ -56,7 +56,7 @@ describe('message resend', () => {
       'message resend orders --queue 0 --offset 1',
     )
     assert.deepEqual(await bodiesOf(cli), [...'abcb'])
-    await assertAudited(cli, /root SEND_MESSAGE\w* Topic:orders/)
+    await assertAudited(cli, /root SEND_MESSAGE\w* Topic:orders CopyOf:0\/1 /)
     await cli.fails('message resend %DLQ%billing --queue 0 --offset 0', /dlq redrive billing/)
   })
 
@@ -93,7 +93,9 @@ describe('topic purge', () => {
     await cli.does('message send orders d')
     assert.deepEqual(await bodiesOf(cli), ['d'])
     assert.deepEqual(await cli.sees('group summary --group billing', 'lag'), ['1'])
-    await assertAudited(cli, /root TERN_PURGE_TOPIC Topic:orders/)
+    await assertAudited(cli, /root TERN_PURGE_TOPIC Topic:orders deletedCount=3/)
+    await cli.does('queue create jobs', 'queue send jobs a', 'queue purge jobs --yes')
+    await assertAudited(cli, /root TERN_PURGE_QUEUE .*Queue:jobs.* deletedCount=1/)
   })
 })
 
@@ -134,8 +136,9 @@ describe('client close', () => {
       await assert.rejects(client.send('orders', 'y', 1000), driver.protocol)
       await client.close()
     }
-    await assertAudited(cli, /root TERN_CLOSE_CONNECTION .*clientAddr=127\.0\.0\.1:\d+/)
+    await assertAudited(cli, /root TERN_CLOSE_CONNECTION .*clientAddr=127\.0\.0\.1:\d+ closedCount=1/)
     await cli.fails('client close 127.0.0.1:1', /No broker has a connection/)
+    await assertAudited(cli, /clientAddr=127\.0\.0\.1:1 closedCount=0/)
   })
 })
 

@@ -32,12 +32,14 @@ export function placesOf(message: MessageExt): string[] {
 
 /**
  * Sends a copy of a message to a topic of the same broker.
+ * @param auditName names the message in the audit log, which then has an entry for it alone
  * @throws ClientError when the message is not stored
  */
 export async function resend(
   cluster: Cluster,
   message: MessageExt,
   { address, drop, set = [], ...target }: CopyTarget & { readonly address: string },
+  auditName?: string,
 ): Promise<void> {
   const times = Number(message.properties.get(COPIED_TIMES) ?? 0) + 1
   const id = message.properties.has(PropertyName.UNIQ_KEY)
@@ -49,7 +51,7 @@ export async function resend(
     set: [...id, ...set, [COPIED_FROM, placeOf(message)], [COPIED_TIMES, String(times)]],
   })
   try {
-    await cluster.broker(address, RequestCode.SEND_MESSAGE, fields, message.body)
+    await cluster.broker(address, RequestCode.SEND_MESSAGE, { ...fields, copyOf: auditName }, message.body)
   } catch (error) {
     if (!(error instanceof ClientError) || !UNCONFIRMED_CODES.includes(error.responseCode ?? 0)) throw error
   }

@@ -51,7 +51,8 @@ const again = verb('message', 'resend', {
       return done(
         `This would add ${copy} Each group gets it again. In a compacted topic, it replaces the newest value of its key.`,
       )
-    await resend(context.cluster, message, { address, topic, queueId: queue, drop: [DEDUP_KEY] })
+    const target = { address, topic, queueId: queue, drop: [DEDUP_KEY] }
+    await resend(context.cluster, message, target, `${queue}/${message.queueOffset}`)
     return done(`Added ${copy}`, { topic, broker, queue, id })
   },
 })

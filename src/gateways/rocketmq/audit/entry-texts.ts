@@ -4,7 +4,7 @@ import { type Access, decodeAcl, policyText } from '../../../auth/policy.ts'
 import type { AuditEntry } from '../../../protocol/body/audit-entries.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import type { Response } from '../../../protocol/frame/request.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { CLOSED_COUNT, DELETED_COUNT, RequestCode } from '../../../protocol/frame/request-code.ts'
 import { JsonFields, REQUEST_BODY } from '../../../protocol/json/json-fields.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 
@@ -26,6 +26,7 @@ const SUBJECT_FIELDS = Object.entries({
   vhost: 'Vhost:',
   exchange: 'Exchange:',
   queue: 'Queue:',
+  copyOf: 'CopyOf:',
 })
 
 /** Fields of headers and of JSON bodies whose values are shown. */
@@ -79,6 +80,13 @@ export function headerDetails({ code, fields }: SeenRequest): string[] {
   const isPull = code === RequestCode.PULL_MESSAGE || code === RequestCode.LITE_PULL_MESSAGE
   const commits = !isPull || (Number(fields.sysFlag) & PullSysFlag.COMMIT_OFFSET) !== 0
   return fieldDetails(commits ? fields : { ...fields, commitOffset: undefined })
+}
+
+/** How many messages or connections a change has removed. */
+export function resultDetails({ code }: SeenRequest, { body, extFields = {} }: Response): string[] {
+  if (code !== RequestCode.TERN_PURGE_QUEUE || !body)
+    return fieldDetails(extFields, [CLOSED_COUNT, DELETED_COUNT])
+  return fieldDetails({ [DELETED_COUNT]: JSON.parse(String(body)).messages }, [DELETED_COUNT])
 }
 
 /** The entry for a reader: without the key or id of a message whose topic it may not read. */

@@ -20,6 +20,7 @@ import {
   bodyDetails,
   headerDetails,
   type Named,
+  resultDetails,
   type SeenRequest,
   subjectText,
   undoneBy,
@@ -115,6 +116,7 @@ class WatchedRequest implements Watch {
   #ofLargeBody: readonly Access[] = []
   /** What an undo has changed. Its request has only an id. */
   #undone: readonly Named[] = []
+  #results: readonly string[] = []
 
   constructor(parts: RequestAuditParts, connection: RemotingConnection, request: Watched) {
     this.#parts = parts
@@ -136,6 +138,8 @@ class WatchedRequest implements Watch {
     const { code = ResponseCode.SUCCESS, body, remark } = response
     const ignored = reasonIfIgnored(response)
     if (this.#request.code === RequestCode.TERN_UNDO_OFFSET_CHANGE) this.#undone = undoneBy(response)
+    if (this.#request.rule === 'changes')
+      this.#results = this.#orNothing(() => resultDetails(this.#request, response))
     if (this.#request.rule === 'secrets') {
       if (body?.includes('"password":')) this.#end('ok')
     } else if (ignored !== undefined) this.#end('failed', ignored)
@@ -171,6 +175,7 @@ class WatchedRequest implements Watch {
       // retries at other offsets would each get an entry
       ...(isChange || outcome === 'ok' ? headerDetails(this.#request) : []),
       ...this.#orNothing(() => bodyDetails(this.#request, showsSetting)),
+      ...this.#results,
       ...(secretOf === undefined ? [] : [`secretOf=${secretOf}`]),
     ]
     const subject = subjectText(this.#request, [...resources, ...this.#undone])
