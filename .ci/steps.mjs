@@ -112,7 +112,8 @@ export const stages = [
       ...['debezium', 'canal', 'logback'].map((name) =>
         npm(`connectors-${name}`, `test:connectors -- ${name}`),
       ),
-      npm('mcp', 'test:mcp'),
+      // the Inspector requires Node.js 22.19
+      onNode24('mcp', '--test-reporter=./dist/test/harness/reporter.js test/mcp/run.mjs'),
       npm('terminal', 'test:terminal'),
       {
         name: 'node24-nest',
