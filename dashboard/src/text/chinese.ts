@@ -87,7 +87,7 @@ export const chinese = {
   Ended: '结束时间',
   'Still open': '尚未恢复',
   'There was no alert in the last 7 days.': '最近 7 天没有告警。',
-  'The page Brokers lists {count} more.': 'Broker 页面还列出了另外 {count} 条。',
+  'The tables of the page Brokers have {count} more.': 'Broker 页面的表格中还有另外 {count} 条。',
   History: '历史',
   'Range of the charts': '图表的时间范围',
   'Broker of the charts': '图表显示的 Broker',

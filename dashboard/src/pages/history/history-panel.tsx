@@ -169,7 +169,9 @@ function Marks({ marks }: { readonly marks: readonly Mark[] }): ReactNode {
         </Text>
       ))}
       {moreCount > 0 && (
-        <Text size="xs">{t('The page Brokers lists {count} more.', { count: numberText(moreCount) })}</Text>
+        <Text size="xs">
+          {t('The tables of the page Brokers have {count} more.', { count: numberText(moreCount) })}
+        </Text>
       )}
     </div>
   )
