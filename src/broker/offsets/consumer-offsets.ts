@@ -334,6 +334,11 @@ export class ConsumerOffsets implements LargeMetadataTable {
     this.of(group, topic).commit(queueId, UNKNOWN)
   }
 
+  /** Writes a commit of this turn to the journal at once, so that it precedes the lines that depend on it. */
+  noteCommitNow(offsets: GroupTopicState, queueId: number): void {
+    if (this.#committed.get(offsets)?.has(queueId)) this.onChange(commitLineOf(offsets, queueId))
+  }
+
   /** Whether a reset is pending for the next pull of the queue. Until then, commits are ignored. */
   hasReset(group: string, topic: string, queueId: number): boolean {
     return this.#resets.size > 0 && this.#resets.get(keyOf(topic, group))?.has(queueId) === true
@@ -480,9 +485,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   }
 
   readonly #listener: CommitListener = {
-    rewinding: (offsets, queueId) => {
-      if (this.#committed.get(offsets)?.has(queueId)) this.onChange(commitLineOf(offsets, queueId))
-    },
+    rewinding: (offsets, queueId) => this.noteCommitNow(offsets, queueId),
     committed: (offsets, queueId) => {
       if (this.#committed.size === 0) this.#addWork(this.#noteCommits)
       const queues = this.#committed.get(offsets)

@@ -388,7 +388,7 @@ export class MessagePopper {
     found: { readonly startIndex: number; readonly queueOffsets: number[] },
     result: PopResult,
   ): void {
-    const { inFlight, order, store } = this.#parts
+    const { inFlight, offsets, order, store } = this.#parts
     const { attemptId, connectionId = -1, invisibleMs, isOrdered } = pop.request
     const { group, queueId, topic } = popQueue
     const startOffset = popQueue.position ?? 0
@@ -401,6 +401,8 @@ export class MessagePopper {
     // before the messages are registered, because rewriting them may fail
     if (isRetry && (!popResponseReturnActualRetryTopic || shown.topic !== topic))
       this.#rewrite(pop, { shown, startOffset, startIndex: found.startIndex }, result)
+    // this pop replaces the counts of the messages before it, so a kill must not bring those back
+    if (isOrdered) offsets.noteCommitNow(popQueue.offsets, queueId)
     const consumedCounts = isOrdered
       ? order.take({ group, topic, queueId }, { ...taken, attemptId }, popTimeMs)
       : undefined

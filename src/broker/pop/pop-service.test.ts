@@ -78,6 +78,27 @@ describe('PopService', () => {
     await pops.test.close()
   })
 
+  it('keeps the count of an ordered message if it is killed between its acknowledgement and the next pop', async () => {
+    const ordered = { isOrdered: true, countMax: 1 }
+    const outcomes = new Set<string>()
+    for (let ops = 0, hasCrashed = true; hasCrashed; ops++) {
+      const clock = new VirtualClock(TEST_START_MS)
+      const disk = new FaultyDisk({ clock })
+      const pops = await setUp(2, { host: testHost(disk, clock) })
+      const [first] = (await pops.pop(ordered)) ?? []
+      assert.ok(first)
+      disk.crashAt(disk.opCount + ops)
+      // in one turn
+      await Promise.allSettled([pops.ack(first), pops.pop(ordered)])
+      hasCrashed = disk.hasCrashed
+      const host = testHost(disk.afterProcessKill(), new VirtualClock(clock.nowMs()))
+      const { broker } = BrokerFixture.open({ host, store: { commitLogFileBytes: 64 * 1024 } })
+      const taken = broker.pops.order.table.get('orders@billing')?.get(0)?.queueOffsets
+      outcomes.add(`offset ${broker.offsets.find('billing', 'orders')?.get(0)}, counts ${taken}`)
+    }
+    assert.deepEqual([...outcomes], ['offset 0, counts 0', 'offset 1, counts 1'])
+  })
+
   it('counts check points and acknowledgements under the names of BrokerStatsManager', async () => {
     const pops = await setUp()
     const [m0, m1] = (await pops.pop()) ?? []
