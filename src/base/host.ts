@@ -175,14 +175,6 @@ export interface Disk {
   isLostSync?(path: string, position: number, others: readonly string[]): boolean
   /** Like `isLostSync`, without blocking the event loop. */
   isLost?(path: string, position: number, others: readonly string[]): Promise<boolean>
-  /**
-   * Reads the page that begins at `position` from the device. The page cache can hold many pages as one, and then
-   * fails for all of them if the device has lost one.
-   * @returns undefined if the page cannot be read in this way
-   */
-  readPageSync?(path: string, position: number): Buffer | undefined
-  /** Like `readPageSync`, without blocking the event loop. */
-  readPage?(path: string, position: number): Promise<Buffer | undefined>
   /** Replaces `to` if it exists. Durable after `syncDirSync` of the directories involved. */
   renameSync(from: string, to: string): void
   unlinkSync(path: string): void
@@ -275,6 +267,13 @@ export interface File {
    */
   readSync(target: Buffer, position: number): number
   read(target: Buffer, position: number): Promise<number>
+  /**
+   * Reads the page that begins at `position` from the device. The page cache can hold many pages as
+   * one, and then fails for all of them if the device has lost one.
+   * @returns undefined if the page cannot be read in this way
+   */
+  readPageSync?(position: number): Buffer | undefined
+  readPage?(position: number): Promise<Buffer | undefined>
   /**
    * Makes all bytes written so far durable. After a failure, do not retry with this handle: it is
    * unknown which bytes are durable.

@@ -138,15 +138,6 @@ export class LockedDisk implements Disk {
     return (await this.#disk.isLost?.(path, position, others)) ?? false
   }
 
-  readPageSync(path: string, position: number): Buffer | undefined {
-    this.#check()
-    return this.#disk.readPageSync?.(path, position)
-  }
-
-  async readPage(path: string, position: number): Promise<Buffer | undefined> {
-    return this.#disk.readPage?.(path, position)
-  }
-
   get refusesPipes(): boolean {
     return this.#disk.refusesPipes ?? false
   }
@@ -228,6 +219,15 @@ class LockedFile implements File {
 
   read(target: Buffer, position: number): Promise<number> {
     return this.#file.read(target, position)
+  }
+
+  readPageSync(position: number): Buffer | undefined {
+    this.#check()
+    return this.#file.readPageSync?.(position)
+  }
+
+  async readPage(position: number): Promise<Buffer | undefined> {
+    return this.#file.readPage?.(position)
   }
 
   async datasync(isUrgent?: boolean): Promise<void> {

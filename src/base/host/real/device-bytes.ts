@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import { errnoOf, isOutOfFiles } from '../../errors.ts'
 import { alignedBuffer, BLOCK_BYTES } from '../zero-tail.ts'
 
-/** With direct reads, Linux returns others than EIO too. */
+/** Errors of a device. Direct reads on Linux can return others than EIO. */
 export const DEVICE_ERRORS: ReadonlySet<string | undefined> = new Set(['EIO', 'ENODATA', 'EILSEQ'])
 
 /**
@@ -32,15 +32,19 @@ function isSame(direct: number, path: string, from: number, end: number): boolea
   const shown = Buffer.allocUnsafeSlow(onDevice.length)
   const cached = fs.openSync(path, fs.constants.O_RDONLY)
   try {
-    for (let at = from - (from % BLOCK_BYTES); at < end; at += shown.length) {
-      const count = readIfWhole(cached, shown, at)
+    for (let at = from - (from % BLOCK_BYTES); at < end; ) {
+      const count = tryRead(cached, shown, at)
       if (count === 0) return true
-      // a part that is not even in the page cache cannot be saved
-      if (count === undefined) continue
-      // Linux can report the failed write once more, to a direct read
-      if (readIfWhole(direct, onDevice, at) === undefined) return false
-      const [first, last] = [Math.max(from - at, 0), Math.min(end - at, count)]
-      if (onDevice.compare(shown, first, last, first, last) !== 0) return false
+      const length = Math.ceil((count ?? 1) / BLOCK_BYTES) * BLOCK_BYTES
+      // a block that is not even in the page cache cannot be saved
+      if (count !== undefined) {
+        // Linux can report the failed write once more, to a direct read
+        if (tryRead(direct, onDevice.subarray(0, length), at) === undefined) return false
+        const last = Math.min(end - at, count)
+        const first = Math.min(Math.max(from - at, 0), last)
+        if (onDevice.compare(shown, first, last, first, last) !== 0) return false
+      }
+      at += length
     }
     return true
   } finally {
@@ -49,10 +53,11 @@ function isSame(direct: number, path: string, from: number, end: number): boolea
 }
 
 /** @returns the number of bytes; undefined if the device reports an error */
-function readIfWhole(handle: number, target: Buffer, position: number): number | undefined {
+function tryRead(handle: number, target: Buffer, position: number): number | undefined {
   try {
     return fs.readSync(handle, target, 0, target.length, position)
   } catch (error) {
+    // ENOSPC is the failed write of a thin volume
     if (DEVICE_ERRORS.has(errnoOf(error)) || errnoOf(error) === 'ENOSPC') return undefined
     throw error
   }

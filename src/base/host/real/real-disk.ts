@@ -120,16 +120,6 @@ export class RealDisk implements Disk {
     return isPageLost(path, position, others)
   }
 
-  readPageSync(path: string, position: number): Buffer | undefined {
-    const read = readDirectSync({ path, at: position })
-    return typeof read === 'string' ? undefined : read
-  }
-
-  async readPage(path: string, position: number): Promise<Buffer | undefined> {
-    const read = await readDirect({ path, at: position })
-    return typeof read === 'string' ? undefined : read
-  }
-
   renameSync(from: string, to: string): void {
     retryInUse(() => fs.renameSync(from, to), this.#platform)
   }
@@ -265,6 +255,22 @@ class RealFile implements File {
       }
     }
     return done
+  }
+
+  readPageSync(at: number): Buffer | undefined {
+    return this.#ifOwn(readDirectSync({ path: this.#path, at }))
+  }
+
+  async readPage(at: number): Promise<Buffer | undefined> {
+    return this.#ifOwn(await readDirect({ path: this.#path, at }))
+  }
+
+  /** A direct read opens the path again, and another file may have taken it. */
+  #ifOwn(read: Buffer | string): Buffer | undefined {
+    if (typeof read === 'string' || !this.#open) return undefined
+    const own = fs.fstatSync(this.#handle, { bigint: true })
+    const there = fs.statSync(this.#path, { bigint: true, throwIfNoEntry: false })
+    return own.ino === there?.ino && own.dev === there.dev ? read : undefined
   }
 
   datasync(isUrgent = false): Promise<void> {

@@ -220,6 +220,17 @@ function bytesContract(makeDisk: DiskMaker): void {
     assert.equal(disk.isLostSync?.(`${root}/none`, 0, [path]) ?? false, false)
   })
 
+  it('reads no page of another file that has replaced an open one', async (t) => {
+    const { disk, root } = makeDisk(t)
+    const [file, next] = [openAt(t, disk, `${root}/f`), openAt(t, disk, `${root}/next`)]
+    file.writeSync([Buffer.from('old')], 0)
+    next.writeSync([Buffer.from('new')], 0)
+    // without direct reads, there is no page
+    assert.equal(String(file.readPageSync?.(0) ?? 'old'), 'old')
+    disk.renameSync(`${root}/next`, `${root}/f`)
+    assert.deepEqual([file.readPageSync?.(0), await file.readPage?.(0)], [undefined, undefined])
+  })
+
   it('reports synced and pending data as on the device', (t) => {
     const { disk, root } = makeDisk(t)
     const path = `${root}/f`

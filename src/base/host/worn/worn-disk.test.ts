@@ -63,21 +63,19 @@ async function read(file: File, position = 0, length = SIZE_BYTES + 5000): Promi
 
 /** A page cache that holds a whole file as one unit, so that each read fails if one page is lost. */
 class CoarseDisk extends FaultyDisk {
+  cachedReadCount = 0
+
   override openSync(path: string, mode: OpenMode): File {
-    const file = super.openSync(path, mode)
-    const [readSync, whole] = [file.readSync.bind(file), Buffer.alloc(SIZE_BYTES)]
-    file.readSync = (target, position) => readSync(whole, 0) && readSync(target, position)
+    const [file, device] = [super.openSync(path, mode), super.openSync(path, 'read')]
+    file.readSync = (target, position) => {
+      this.cachedReadCount++
+      readSync(device)
+      return device.readSync(target, position)
+    }
     file.read = async (target, position) => file.readSync(target, position)
+    file.readPageSync = (at) => (this.isLostSync(path, at) ? undefined : readSync(device, at, PAGE_BYTES))
+    file.readPage = async (at) => file.readPageSync?.(at)
     return file
-  }
-
-  readPageSync(path: string, position: number): Buffer | undefined {
-    if (this.isLostSync(path, position)) return undefined
-    return readSync(super.openSync(path, 'read'), position, PAGE_BYTES)
-  }
-
-  async readPage(path: string, position: number): Promise<Buffer | undefined> {
-    return this.readPageSync(path, position)
   }
 }
 
@@ -90,6 +88,8 @@ describe('WornDisk', () => {
       file.datasyncSync()
       assert(disk.lose('/f', 2 * PAGE_BYTES))
       assert.deepEqual(await readAll(file, 100), without(2).subarray(100))
+      // the whole range, its first page, and the lost one
+      assert.equal(disk.cachedReadCount, 3)
       assert.deepEqual(await readAll(file, 5, 10), CONTENT.subarray(5, 15))
       assert.deepEqual(await readAll(file, SIZE_BYTES + 1, 10), Buffer.alloc(0))
     }

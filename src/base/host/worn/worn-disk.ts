@@ -14,7 +14,7 @@ export class WornDisk implements Disk {
   readonly #lost: LostPages
   readonly #mayWait: () => boolean
 
-  /** @param mayWait see `WornFile`. Default: always true. */
+  /** @param mayAsk see `WornFile`. Default: always true. */
   constructor(disk: Disk, log: Logger, mayWait: () => boolean = () => true) {
     this.#disk = disk
     this.#lost = new LostPages(disk, log)
@@ -24,7 +24,7 @@ export class WornDisk implements Disk {
   openSync(path: string, mode: OpenMode): File {
     const file = this.#disk.openSync(path, mode)
     this.#lost.opened(path)
-    return new WornFile(file, path, { disk: this.#disk, lost: this.#lost, mayWait: this.#mayWait })
+    return new WornFile(file, path, this.#lost, this.#mayWait)
   }
 
   /** Whether a page of a file between two positions is known to be lost. */

@@ -1,5 +1,5 @@
 import { errnoOf } from '../../errors.ts'
-import { type Disk, type File, PAGE_BYTES } from '../../host.ts'
+import { type File, PAGE_BYTES } from '../../host.ts'
 import type { LostPages } from './lost-pages.ts'
 
 const ZEROS = Buffer.alloc(PAGE_BYTES)
@@ -10,11 +10,10 @@ interface Part {
   readonly position: number
 }
 
-interface WornParts {
-  readonly disk: Pick<Disk, 'readPage' | 'readPageSync'>
-  readonly lost: LostPages
-  /** Whether a synchronous read may wait for the device to find out which pages are lost. */
-  readonly mayWait: () => boolean
+/** What a read has learned from its earlier pages. */
+interface Reading {
+  /** Whether the page cache has failed. Each further attempt there could wait for the lost page again. */
+  skipsCache: boolean
 }
 
 /**
@@ -25,14 +24,16 @@ interface WornParts {
 export class WornFile implements File {
   readonly #file: File
   readonly #path: string
-  readonly #disk: WornParts['disk']
   readonly #lost: LostPages
   readonly #mayWait: () => boolean
 
-  constructor(file: File, path: string, { disk, lost, mayWait }: WornParts) {
+  /**
+   * @param mayAsk whether a synchronous read may wait for the device to find out which pages are
+   *   lost
+   */
+  constructor(file: File, path: string, lost: LostPages, mayWait: () => boolean) {
     this.#file = file
     this.#path = path
-    this.#disk = disk
     this.#lost = lost
     this.#mayWait = mayWait
   }
@@ -46,8 +47,9 @@ export class WornFile implements File {
       }
     }
     const parts = this.#parts(target, position)
+    const reading = { skipsCache: false }
     let part = parts.next()
-    while (!part.done) part = parts.next(this.#readPartSync(part.value))
+    while (!part.done) part = parts.next(this.#readPartSync(part.value, reading))
     return part.value
   }
 
@@ -60,8 +62,9 @@ export class WornFile implements File {
       }
     }
     const parts = this.#parts(target, position)
+    const reading = { skipsCache: false }
     let part = parts.next()
-    while (!part.done) part = parts.next(await this.#readPart(part.value))
+    while (!part.done) part = parts.next(await this.#readPart(part.value, reading))
     return part.value
   }
 
@@ -142,29 +145,38 @@ export class WornFile implements File {
     return target.length
   }
 
-  #readPartSync({ target, position }: Part): number {
+  #readPartSync({ target, position }: Part, reading: Reading): number {
+    const within = position % PAGE_BYTES
+    const fromDevice = (): number | undefined =>
+      this.#file
+        .readPageSync?.(position - within)
+        ?.subarray(within)
+        .copy(target)
     try {
-      return this.#file.readSync(target, position)
+      return (reading.skipsCache ? fromDevice() : undefined) ?? this.#file.readSync(target, position)
     } catch (error) {
       if (errnoOf(error) !== 'EIO' || !this.#mayWait()) throw error
-      const within = position % PAGE_BYTES
-      const page = this.#disk.readPageSync?.(this.#path, position - within)
-      if (page) return page.subarray(within).copy(target)
-      if (!this.#lost.isLostSync(this.#path, position)) throw error
-      return this.#zeros(target, position)
+      const count = fromDevice()
+      reading.skipsCache ||= count !== undefined
+      if (count === undefined && !this.#lost.isLostSync(this.#path, position)) throw error
+      return count ?? this.#zeros(target, position)
     }
   }
 
-  async #readPart({ target, position }: Part): Promise<number> {
+  async #readPart({ target, position }: Part, reading: Reading): Promise<number> {
+    const within = position % PAGE_BYTES
+    const fromDevice = async (): Promise<number | undefined> =>
+      (await this.#file.readPage?.(position - within))?.subarray(within).copy(target)
     try {
-      return await this.#file.read(target, position)
+      return (
+        (reading.skipsCache ? await fromDevice() : undefined) ?? (await this.#file.read(target, position))
+      )
     } catch (error) {
       if (errnoOf(error) !== 'EIO') throw error
-      const within = position % PAGE_BYTES
-      const page = await this.#disk.readPage?.(this.#path, position - within)
-      if (page) return page.subarray(within).copy(target)
-      if (!(await this.#lost.isLost(this.#path, position))) throw error
-      return this.#zeros(target, position)
+      const count = await fromDevice()
+      reading.skipsCache ||= count !== undefined
+      if (count === undefined && !(await this.#lost.isLost(this.#path, position))) throw error
+      return count ?? this.#zeros(target, position)
     }
   }
 
