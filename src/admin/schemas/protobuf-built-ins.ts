@@ -1,5 +1,5 @@
-// Imports that Confluent's registry has built in, so that schemas name no reference for them. protobufjs has those of
-// google/protobuf.
+// Imports that Confluent's registry has built in, so that schemas name no reference for them.
+// protobufjs has the well-known types of google/protobuf.
 
 /** By the name of the file in google/type. */
 const GOOGLE_TYPES: Readonly<Record<string, string>> = {

@@ -1,8 +1,12 @@
-// One file of a Protobuf schema. Confluent's clients for Python, Go and .NET register it as a FileDescriptorProto in
-// base64. Some registries turn that into text, and others return it as it is.
+// One file of a Protobuf schema. Confluent's clients for Python, Go and .NET register it as a
+// FileDescriptorProto in base64. Some registries turn that into text, and others return it as it is.
 import { basename } from 'node:path'
 import protobuf from 'protobufjs'
-import descriptors, { type IDescriptorProto, type IFileDescriptorProto } from 'protobufjs/ext/descriptor.js'
+import descriptors, {
+  type IDescriptorProto,
+  type IEnumDescriptorProto,
+  type IFileDescriptorProto,
+} from 'protobufjs/ext/descriptor.js'
 import { messageOf } from '../../base/errors.ts'
 import { undecodable } from './budget.ts'
 import type { SchemaText } from './schema.ts'
@@ -18,7 +22,6 @@ export interface Outline {
 
 export interface ProtobufFile {
   readonly imports: readonly string[]
-  /** Includes those of earlier files of the same package. */
   readonly messages: readonly Outline[]
 }
 
@@ -55,16 +58,23 @@ function addDescriptor(text: string, root: protobuf.Root): ProtobufFile {
   const { dependency = [], enumType = [], messageType = [], package: name, syntax } = file
   // editions differ in options that only writers and defaults need
   const context = { edition: syntax === 'proto3' ? syntax : 'proto2', keepCase: true }
+  const messages = outlinesOf(messageType, enumType, name ? `${name}.` : '')
   const scope = name ? root.define(name) : root
   for (const each of messageType) scope.add(protobuf.Type.fromDescriptor(each, context))
   for (const each of enumType) scope.add(protobuf.Enum.fromDescriptor(each, context))
-  return { imports: dependency, messages: outlinesOf(messageType, name ? `${name}.` : '') }
+  return { imports: dependency, messages }
 }
 
 /** In a descriptor, the entry of each map is a nested message too. */
-function outlinesOf(messages: readonly IDescriptorProto[], prefix: string): Outline[] {
-  return messages.map(({ name, nestedType = [] }) => ({
+function outlinesOf(
+  messages: readonly IDescriptorProto[],
+  enums: readonly IEnumDescriptorProto[],
+  prefix: string,
+): Outline[] {
+  // protobufjs would invent names, and two bytes would then make a whole type
+  if ([...messages, ...enums].some(({ name }) => !name)) throw new Error('a message or enum has no name')
+  return messages.map(({ enumType = [], name, nestedType = [] }) => ({
     name: `${prefix}${name}`,
-    nested: outlinesOf(nestedType, `${prefix}${name}.`),
+    nested: outlinesOf(nestedType, enumType, `${prefix}${name}.`),
   }))
 }

@@ -31,7 +31,7 @@ export class SchemaCache<Key> {
     this.#keepMs = keepMs
   }
 
-  /** @throws what `load` has thrown */
+  /** @throws what `load` has thrown. It is kept only if the promise was rejected */
   async get(key: Key, load: () => Promise<Loaded>): Promise<Schema> {
     const kept = this.#entries.get(key)
     const entry = kept && this.#clock.monoMs() < kept.untilMs ? kept : this.#start(load)

@@ -43,11 +43,12 @@ export class SchemaRegistry {
   }
 
   /**
-   * @param isGuess whether the id may be other data. Guesses have their own limit, so that they hold up no body
+   * @param isGuess whether the id may be other data. Guesses have a limit of their own
    * @throws MqError
    */
   schemaOf(id: number, isGuess: boolean): Promise<Schema> {
-    return this.#cache.get(id, async () => {
+    return this.#cache.get(id, () => {
+      // throws at once, so that the refusal is not cached for the id
       this.#admit(isGuess ? 'guesses' : 'lookups')
       const stop = new AbortController()
       const timer = this.#sources.clock.after(TIMEOUT_MS, () => stop.abort())

@@ -170,6 +170,8 @@ describe('Protobuf', () => {
       assert.ok(decoded && JSON.stringify(decoded).length < 10_000)
     })
     await fc.assert(property, { seed: 1, numRuns: 50 })
+    const unnamed = Buffer.from('2200'.repeat(1000), 'hex').toString('base64')
+    await refuses(new Setup().protobuf(unnamed, ''), /a message or enum has no name/)
   })
 })
 
@@ -228,7 +230,14 @@ describe('the schema registry', () => {
     await setup.decode(recorded('key'))
     for (let id = 100; id < 700; id++) await setup.decode(framed(id))
     assert.equal(setup.asked.length, 200)
-    await refuses(setup.shown(recorded('key')), /more than 200 schema ids/)
+    await refuses(setup.shown(recorded('raw')), /more than 200 schema ids/)
+    assert.equal(await setup.shown(recorded('key')), 'c-2')
+    for (let id = 1000; id < 1500; id++) {
+      if (id % 200 === 0) await setup.clock.advance(30_000)
+      await setup.decode(framed(id))
+    }
+    await setup.decode(recorded('key'))
+    assert.equal(setup.asked.at(-1), `${BASE}schemas/ids/2`)
   })
 
   it('leaves keys that are plain longs as they are, and still has lookups for bodies', async () => {
@@ -239,6 +248,7 @@ describe('the schema registry', () => {
     assert.deepEqual(await key(framed(2, '046162')), short)
     for (let id = 100; id < 400; id++) assert.equal(await key(framed(id, '000000')), undefined)
     assert.equal(setup.asked.length, 200)
+    assert.equal(await key(framed(recorded('order').readInt32BE(1), '000000')), undefined)
     assert.deepEqual(await setup.shown(recorded('order')), ORDER)
   })
 
