@@ -82,10 +82,10 @@ export function headerDetails({ code, fields }: SeenRequest): string[] {
   return fieldDetails(commits ? fields : { ...fields, commitOffset: undefined })
 }
 
-/** How many messages or connections a change has removed. */
+/** How much a change has removed. */
 export function resultDetails({ code }: SeenRequest, { body, extFields = {} }: Response): string[] {
-  if (code !== RequestCode.TERN_PURGE_QUEUE || !body)
-    return fieldDetails(extFields, [CLOSED_COUNT, DELETED_COUNT])
+  const isOfQueue = code === RequestCode.TERN_PURGE_QUEUE || code === RequestCode.TERN_DELETE_QUEUE
+  if (!isOfQueue || !body) return fieldDetails(extFields, [CLOSED_COUNT, DELETED_COUNT])
   return fieldDetails({ [DELETED_COUNT]: JSON.parse(String(body)).messages }, [DELETED_COUNT])
 }
 
