@@ -44,8 +44,8 @@ function useCache() {
 }
 
 /**
- * Each Node.js process parses NODE_EXTRA_CA_CERTS at its start, which can take longer than the rest of a command.
- * Only npm reaches other machines, and it ignores the variable if it has a `cafile`.
+ * Each Node.js process parses NODE_EXTRA_CA_CERTS at its start, which can take longer than the rest of a
+ * command. Only npm reaches other machines, and it ignores the variable if it has a `cafile`.
  */
 function leaveCertificatesToNpm() {
   const cafile = execFileSync('npm', ['config', 'get', 'cafile'], { encoding: 'utf8' }).trim()

@@ -401,7 +401,7 @@ export class MessagePopper {
     // before the messages are registered, because rewriting them may fail
     if (isRetry && (!popResponseReturnActualRetryTopic || shown.topic !== topic))
       this.#rewrite(pop, { shown, startOffset, startIndex: found.startIndex }, result)
-    // this pop replaces the counts of the messages before it, so a kill must not bring those back
+    // the offset first. Otherwise a kill could bring earlier messages back with a count of 0
     if (isOrdered) offsets.noteCommitNow(popQueue.offsets, queueId)
     const consumedCounts = isOrdered
       ? order.take({ group, topic, queueId }, { ...taken, attemptId }, popTimeMs)
