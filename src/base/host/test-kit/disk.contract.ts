@@ -26,6 +26,7 @@ export function diskContract(name: string, makeDisk: DiskMaker): void {
     describe('names', () => namesContract(makeDisk))
     describe('renaming and removing', () => removalContract(makeDisk))
     describe('bytes', () => bytesContract(makeDisk))
+    describe('the device', () => deviceContract(makeDisk))
     describe('sizes', () => sizesContract(makeDisk))
     describe('handles', () => handlesContract(makeDisk))
     describe('lock', () => lockContract(makeDisk))
@@ -206,7 +207,9 @@ function bytesContract(makeDisk: DiskMaker): void {
     assert.equal(file.readSync(target, 10_001), 0)
     assert.equal(await file.read(target, 20_000), 0)
   })
+}
 
+function deviceContract(makeDisk: DiskMaker): void {
   it('does not report readable pages as lost', async (t) => {
     const { disk, root } = makeDisk(t)
     const path = `${root}/f`
