@@ -175,7 +175,8 @@ function leadershipOf(view: GroupView): Partition {
   return {
     errorCode: leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
     leaderId,
-    leaderEpoch: view.leaderEpoch,
+    // the leader can return with the same epoch, and librdkafka 2.6 takes a new leader only with a higher one
+    leaderEpoch: leaderId < 0 ? -1 : view.leaderEpoch,
     replicas: replicaIdsOf(view),
     inSyncReplicas: runningNodesOf(view)
       .filter(({ isInSync }) => isInSync)

@@ -256,8 +256,11 @@ describe('a member that is not the leader', () => {
     assert.equal((await kafka.ask(FindCoordinator, { keys: ['g'] })).coordinators[0]?.id, 1)
     assert.equal((await kafka.ask(DescribeCluster, {})).controllerId, 1)
     assert.equal((await create(kafka, 'u')).errorCode, ErrorCode.NOT_CONTROLLER)
+    assert.ok(Number((await described(kafka, 't')).partitions[0]?.leaderEpoch) >= 0)
     kafka.cluster.leaderId = -1
-    assert.equal((await described(kafka, 't')).partitions[0]?.errorCode, ErrorCode.LEADER_NOT_AVAILABLE)
+    const [partition] = (await described(kafka, 't')).partitions
+    // with the last epoch, librdkafka 2.6 would ignore the return of that leader
+    assert.deepEqual([partition?.errorCode, partition?.leaderEpoch], [ErrorCode.LEADER_NOT_AVAILABLE, -1])
     assert.equal(
       (await kafka.ask(FindCoordinator, { key: 'g' }, 2)).errorCode,
       ErrorCode.COORDINATOR_NOT_AVAILABLE,
