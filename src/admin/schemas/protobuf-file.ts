@@ -1,4 +1,4 @@
-// One file of a Protobuf schema. Confluent's clients for Python, Go and .NET register it as a
+// One file of a Protobuf schema. Confluent's client for Python registers it as a
 // FileDescriptorProto in base64. Some registries turn that into text, and others return it as it is.
 import { basename } from 'node:path'
 import protobuf from 'protobufjs'
