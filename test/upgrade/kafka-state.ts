@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import kafkajs, { type Kafka } from 'kafkajs'
+import kafkajs, { type Kafka, type KafkaJSProtocolError } from 'kafkajs'
 import type { BrokerProcess } from '../harness/broker-process.ts'
-import { until } from '../harness/eventually.ts'
+import { eventually, until } from '../harness/eventually.ts'
 
 const TOPIC = 'web.clicks'
 const GROUP = 'warehouse.loader'
@@ -61,7 +61,9 @@ export class KafkaState {
     const admin = kafka.admin()
     const consumer = kafka.consumer({ groupId: `reader-${this.#readerCount++}`, maxWaitTimeInMs: 100 })
     try {
-      const [offsets] = await admin.fetchOffsets({ groupId: GROUP, topics: [TOPIC] })
+      const [offsets] = await eventually(() => admin.fetchOffsets({ groupId: GROUP, topics: [TOPIC] }), {
+        isFinal: (error) => (error as KafkaJSProtocolError).type !== 'NOT_COORDINATOR_FOR_GROUP',
+      })
       assert.equal(offsets?.partitions[0]?.offset, this.#groupOffset)
       const resource = {
         type: kafkajs.ConfigResourceTypes.TOPIC,

@@ -48,6 +48,14 @@ async function spreadKafka(t: TestContext, previous: string): Promise<void> {
   await cli.json('cluster', 'upgrade', '--yes')
   await eventually(async () => assert.deepEqual(await listedPorts(server), both))
   assert.equal(await eventually(() => partitionsOf('spread')), 4)
+  // KafkaJS repeats few of the calls that are refused while their coordinator moves
+  await eventually(async () => {
+    const groups = await cli.rows<{ slots: number }>('cluster', 'groups')
+    assert.deepEqual(
+      groups.map(({ slots }) => slots),
+      [512, 512],
+    )
+  })
   await kafka.check(server)
   await server.restart()
   await eventually(async () => assert.deepEqual(await listedPorts(server), both))
