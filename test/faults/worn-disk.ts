@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ReceivedMessage } from '#ternmq/client/index.ts'
@@ -40,6 +40,7 @@ export const wornDisk: Suite = {
     const store = new WornStore(lab)
     await lab.check('a running broker delivers all other messages', () => store.isRunning())
     await lab.check('a broker that was killed delivers all other messages', () => store.isKilled())
+    await lab.check('a broker writes behind a lost page near the end of its files', () => store.isWritten())
     await lab.check('no message is lost if the device fails for a moment', () => store.isAway())
     await lab.check('store check finds the damage, and store rebuild keeps all other messages', () =>
       store.isRebuilt(),
@@ -88,6 +89,24 @@ class WornStore {
     return figures
   }
 
+  /** The kernel can hold the lost page and the end of a file as one unit, which it must read before a write. */
+  async isWritten(): Promise<string> {
+    const first = await this.#start()
+    // so that the last files of the queues are half full
+    await this.#send(first, COUNT / 2)
+    await first.stop()
+    this.#loseAt(this.#history.acked.size - 20)
+    const [queue = ''] = this.#filesIn('consumequeue', TOPIC, '1').slice(-1)
+    const lastPage = Math.floor(readFileSync(queue).findLastIndex(Boolean) / PAGE_BYTES)
+    this.#disk.lose([queue], (position) => position === (lastPage - 1) * PAGE_BYTES)
+    const broker = await this.#start()
+    await this.#consume(broker)
+    await this.#send(broker)
+    const figures = await this.#consume(broker)
+    await broker.stop()
+    return figures
+  }
+
   async isAway(): Promise<string> {
     const broker = await this.#start()
     const restore = this.#disk.lose([
@@ -118,14 +137,14 @@ class WornStore {
     return this.#lab.broker({ dir: this.#dir, settings: { ...smallFiles, defaultTopicQueueNums: '2' } })
   }
 
-  async #send(broker: BrokerProcess): Promise<void> {
+  async #send(broker: BrokerProcess, count = COUNT): Promise<void> {
     const client = await this.#lab.client(broker)
     const producer = client.producer()
     const one = async (): Promise<void> => {
       const { sequence, body } = this.#history.next()
       this.#history.stored(sequence, TOPIC, await producer.send({ topic: TOPIC, body }))
     }
-    for (let left = COUNT; left > 0; left -= SENDS_AT_ONCE)
+    for (let left = count; left > 0; left -= SENDS_AT_ONCE)
       await Promise.all(Array.from({ length: SENDS_AT_ONCE }, one))
     await this.#lab.close(client)
   }

@@ -61,7 +61,7 @@ async function read(file: File, position = 0, length = SIZE_BYTES + 5000): Promi
   return target.subarray(0, await file.read(target, position))
 }
 
-/** A page cache that holds a whole file as one unit, so that each read fails if one page is lost. */
+/** A page cache that holds a whole file as one unit, so that it fails if one page is lost and it must read any. */
 class CoarseDisk extends FaultyDisk {
   cachedReadCount = 0
 
@@ -73,7 +73,30 @@ class CoarseDisk extends FaultyDisk {
       return device.readSync(target, position)
     }
     file.read = async (target, position) => file.readSync(target, position)
+    const writeSync = file.writeSync.bind(file)
+    file.writeSync = (buffers, position) => {
+      if (position % PAGE_BYTES !== 0) readSync(device)
+      return writeSync(buffers, position)
+    }
+    file.write = async (buffers, position) => file.writeSync(buffers, position)
     file.readPageSync = (at) => (this.isLostSync(path, at) ? undefined : readSync(device, at, PAGE_BYTES))
+    file.readPage = async (at) => file.readPageSync?.(at)
+    return file
+  }
+}
+
+/** A page cache that fails for the first page, and has more than the device, as after a failed sync. */
+class StaleDisk extends FaultyDisk {
+  readonly onDevice = Buffer.alloc(SIZE_BYTES)
+
+  override openSync(path: string, mode: OpenMode): File {
+    const [file, cache] = [super.openSync(path, mode), super.openSync(path, 'read')]
+    file.readSync = (target, position) => {
+      if (position < PAGE_BYTES) throw Object.assign(new Error('i/o error'), { code: 'EIO' })
+      return cache.readSync(target, position)
+    }
+    file.read = async (target, position) => file.readSync(target, position)
+    file.readPageSync = (at) => this.onDevice.subarray(at, at + PAGE_BYTES)
     file.readPage = async (at) => file.readPageSync?.(at)
     return file
   }
@@ -88,10 +111,34 @@ describe('WornDisk', () => {
       file.datasyncSync()
       assert(disk.lose('/f', 2 * PAGE_BYTES))
       assert.deepEqual(await readAll(file, 100), without(2).subarray(100))
-      // the whole range, its first page, and the lost one
-      assert.equal(disk.cachedReadCount, 3)
+      // the whole range, its first page, the lost one, and the incomplete last one
+      assert.equal(disk.cachedReadCount, 4)
       assert.deepEqual(await readAll(file, 5, 10), CONTENT.subarray(5, 15))
       assert.deepEqual(await readAll(file, SIZE_BYTES + 1, 10), Buffer.alloc(0))
+    }
+  })
+
+  it('writes to a page that the page cache joins with a lost one', async () => {
+    for (const method of ['writeSync', 'write'] as const) {
+      const disk = new CoarseDisk({ clock: new VirtualClock(0) })
+      const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
+      file.writeSync([CONTENT], 0)
+      file.datasyncSync()
+      assert(disk.lose('/f', PAGE_BYTES))
+      assert.equal(await file[method]([Buffer.from('more')], SIZE_BYTES), 4)
+      assert.deepEqual(readSync(file), Buffer.concat([without(1), Buffer.from('more')]))
+    }
+  })
+
+  it('reads what only the page cache has, behind a page that fails there', async () => {
+    for (const readAll of [readSync, read]) {
+      for (const syncedBytes of [2 * PAGE_BYTES, 3 * PAGE_BYTES - 1]) {
+        const disk = new StaleDisk({ clock: new VirtualClock(0) })
+        CONTENT.copy(disk.onDevice, 0, 0, syncedBytes)
+        const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
+        file.writeSync([CONTENT], 0)
+        assert.deepEqual(await readAll(file), CONTENT)
+      }
     }
   })
 

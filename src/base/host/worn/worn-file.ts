@@ -4,6 +4,9 @@ import type { LostPages } from './lost-pages.ts'
 
 const ZEROS = Buffer.alloc(PAGE_BYTES)
 
+/** The most that the page cache holds as one unit. Units begin at multiples of their size. */
+const UNIT_BYTES_MAX = 2 * 1024 * 1024
+
 /** The part of a read that is on one page. */
 interface Part {
   readonly target: Buffer
@@ -12,8 +15,8 @@ interface Part {
 
 /** What a read has learned from its earlier pages. */
 interface Reading {
-  /** Whether the page cache has failed. Each further attempt there could wait for the lost page again. */
-  skipsCache: boolean
+  /** The device is then asked first, as each further attempt in the page cache could wait for the lost page again. */
+  isCacheFailing: boolean
 }
 
 /**
@@ -47,7 +50,7 @@ export class WornFile implements File {
       }
     }
     const parts = this.#parts(target, position)
-    const reading = { skipsCache: false }
+    const reading = { isCacheFailing: false }
     let part = parts.next()
     while (!part.done) part = parts.next(this.#readPartSync(part.value, reading))
     return part.value
@@ -62,7 +65,7 @@ export class WornFile implements File {
       }
     }
     const parts = this.#parts(target, position)
-    const reading = { skipsCache: false }
+    const reading = { isCacheFailing: false }
     let part = parts.next()
     while (!part.done) part = parts.next(await this.#readPart(part.value, reading))
     return part.value
@@ -74,7 +77,9 @@ export class WornFile implements File {
       written = this.#file.writeSync(buffers, position)
     } catch (error) {
       if (errnoOf(error) !== 'EIO') throw error
-      const lost = this.#edges(buffers, position).filter((edge) => this.#lost.isLostSync(this.#path, edge))
+      const lost = this.#edges(buffers, position)
+        .flatMap((edge) => suspectsOf(edge, this.#file.readPageSync?.(edge)))
+        .filter((page) => this.#lost.isLostSync(this.#path, page))
       if (lost.length === 0) throw error
       this.#renew(lost)
       written = this.#file.writeSync(buffers, position)
@@ -91,7 +96,8 @@ export class WornFile implements File {
       if (errnoOf(error) !== 'EIO') throw error
       const lost: number[] = []
       for (const edge of this.#edges(buffers, position))
-        if (await this.#lost.isLost(this.#path, edge)) lost.push(edge)
+        for (const page of suspectsOf(edge, await this.#file.readPage?.(edge)))
+          if (await this.#lost.isLost(this.#path, page)) lost.push(page)
       if (lost.length === 0) throw error
       this.#renew(lost)
       written = await this.#file.write(buffers, position)
@@ -147,36 +153,35 @@ export class WornFile implements File {
 
   #readPartSync({ target, position }: Part, reading: Reading): number {
     const within = position % PAGE_BYTES
-    const fromDevice = (): number | undefined =>
-      this.#file
-        .readPageSync?.(position - within)
-        ?.subarray(within)
-        .copy(target)
+    const readPage = (): Buffer | undefined => this.#file.readPageSync?.(position - within)
+    let page = reading.isCacheFailing ? readPage() : undefined
+    if (page && isFilled(page)) return page.subarray(within).copy(target)
     try {
-      return (reading.skipsCache ? fromDevice() : undefined) ?? this.#file.readSync(target, position)
+      reading.isCacheFailing = false
+      return this.#file.readSync(target, position)
     } catch (error) {
       if (errnoOf(error) !== 'EIO' || !this.#mayWait()) throw error
-      const count = fromDevice()
-      reading.skipsCache ||= count !== undefined
-      if (count === undefined && !this.#lost.isLostSync(this.#path, position)) throw error
-      return count ?? this.#zeros(target, position)
+      reading.isCacheFailing = true
+      page ??= readPage()
+      if (!page && !this.#lost.isLostSync(this.#path, position)) throw error
+      return page?.subarray(within).copy(target) ?? this.#zeros(target, position)
     }
   }
 
   async #readPart({ target, position }: Part, reading: Reading): Promise<number> {
     const within = position % PAGE_BYTES
-    const fromDevice = async (): Promise<number | undefined> =>
-      (await this.#file.readPage?.(position - within))?.subarray(within).copy(target)
+    const readPage = async (): Promise<Buffer | undefined> => this.#file.readPage?.(position - within)
+    let page = reading.isCacheFailing ? await readPage() : undefined
+    if (page && isFilled(page)) return page.subarray(within).copy(target)
     try {
-      return (
-        (reading.skipsCache ? await fromDevice() : undefined) ?? (await this.#file.read(target, position))
-      )
+      reading.isCacheFailing = false
+      return await this.#file.read(target, position)
     } catch (error) {
       if (errnoOf(error) !== 'EIO') throw error
-      const count = await fromDevice()
-      reading.skipsCache ||= count !== undefined
-      if (count === undefined && !(await this.#lost.isLost(this.#path, position))) throw error
-      return count ?? this.#zeros(target, position)
+      reading.isCacheFailing = true
+      page ??= await readPage()
+      if (!page && !(await this.#lost.isLost(this.#path, position))) throw error
+      return page?.subarray(within).copy(target) ?? this.#zeros(target, position)
     }
   }
 
@@ -186,26 +191,21 @@ export class WornFile implements File {
     return bytes
   }
 
-  /**
-   * Positions in the first and last page if the write covers only a part of them: the kernel must
-   * read such pages first.
-   */
+  /** The first and last page if the write covers only a part of them: the kernel must read such pages first. */
   #edges(buffers: readonly Buffer[], position: number): number[] {
     let end = position
     for (const { length } of buffers) end += length
-    const edges = position % PAGE_BYTES === 0 ? [] : [position]
-    const isOnePage = Math.floor(end / PAGE_BYTES) === Math.floor(position / PAGE_BYTES)
-    return end % PAGE_BYTES === 0 || (isOnePage && edges.length > 0) ? edges : [...edges, end]
+    const inside = [position, end].filter((at) => at % PAGE_BYTES !== 0)
+    return [...new Set(inside.map((at) => at - (at % PAGE_BYTES)))]
   }
 
   /**
    * Overwrites lost pages completely, which makes them readable again, unless that has already
    * happened.
    */
-  #renew(positions: readonly number[]): void {
-    for (const position of positions) {
-      if (!this.#lost.isKnown(this.#path, position)) continue
-      const start = position - (position % PAGE_BYTES)
+  #renew(pages: readonly number[]): void {
+    for (const start of pages) {
+      if (!this.#lost.isKnown(this.#path, start)) continue
       const sizeBytes = this.#file.sizeSync()
       if (start + PAGE_BYTES <= sizeBytes) this.#file.writeSync([ZEROS], start)
       else {
@@ -216,4 +216,16 @@ export class WornFile implements File {
       this.#lost.forget(this.#path, start, start + PAGE_BYTES)
     }
   }
+}
+
+/** After a failed sync, only the page cache has what was appended. The device's page then ends early, or with zeros. */
+function isFilled(page: Buffer): boolean {
+  return (page[PAGE_BYTES - 1] ?? 0) !== 0
+}
+
+/** The pages whose loss can fail a write to a part of this one: all of its unit, if the device has the page itself. */
+function suspectsOf(page: number, onDevice: Buffer | undefined): number[] {
+  if (!onDevice) return [page]
+  const start = page - (page % UNIT_BYTES_MAX)
+  return Array.from({ length: UNIT_BYTES_MAX / PAGE_BYTES }, (_, index) => start + index * PAGE_BYTES)
 }
