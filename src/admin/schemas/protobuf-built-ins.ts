@@ -26,6 +26,7 @@ const GOOGLE_TYPES: Readonly<Record<string, string>> = {
   interval: `import "google/protobuf/timestamp.proto";
     message Interval { google.protobuf.Timestamp start_time = 1; google.protobuf.Timestamp end_time = 2; }`,
   latlng: 'message LatLng { double latitude = 1; double longitude = 2; }',
+  localized_text: 'message LocalizedText { string text = 1; string language_code = 2; }',
   money: 'message Money { string currency_code = 1; int64 units = 2; int32 nanos = 3; }',
   month: enumOf(
     'Month',
