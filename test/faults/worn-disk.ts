@@ -1,7 +1,11 @@
+import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readdirSync, readFileSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { RealDisk } from '#ternmq/base/host/real/real-disk.ts'
+import { WornDisk } from '#ternmq/base/host/worn/worn-disk.ts'
 import type { ReceivedMessage } from '#ternmq/client/index.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
 import { MAIN } from '../harness/server-process.ts'
@@ -25,6 +29,8 @@ const WAIT_MS_MAX = 60_000
 /** How long the device cannot be read. */
 const AWAY_MS = 4000
 
+const ignore = (): void => undefined
+
 /**
  * Makes pages of a device unreadable, some forever or all for a moment, and checks which messages
  * are still delivered.
@@ -40,12 +46,44 @@ export const wornDisk: Suite = {
     const store = new WornStore(lab)
     await lab.check('a running broker delivers all other messages', () => store.isRunning())
     await lab.check('a broker that was killed delivers all other messages', () => store.isKilled())
-    await lab.check('a broker writes behind a lost page near the end of its files', () => store.isWritten())
+    await lab.check('a file takes a write right behind a lost page', () =>
+      writeBehindLoss(new WornBtrfs(lab)),
+    )
     await lab.check('no message is lost if the device fails for a moment', () => store.isAway())
     await lab.check('store check finds the damage, and store rebuild keeps all other messages', () =>
       store.isRebuilt(),
     )
   },
+}
+
+/** After long reads, the kernel holds the lost page and the next as one unit, which it must read before a write. */
+async function writeBehindLoss(disk: WornBtrfs): Promise<string> {
+  const path = join(disk.dir, 'file')
+  const lostAt = 274 * PAGE_BYTES
+  const [content, more] = [randomBytes(lostAt + PAGE_BYTES + 100), randomBytes(500)]
+  const errors: string[] = []
+  const log = {
+    debug: ignore,
+    info: ignore,
+    warn: ignore,
+    error: (_: object, text: string) => errors.push(text),
+  }
+  const file = new WornDisk(new RealDisk(), log).openSync(path, 'create')
+  try {
+    file.truncateSync(4 * 1024 * 1024)
+    file.writeSync([content], 0)
+    disk.lose([path], (position) => position === lostAt)
+    const part = Buffer.alloc(16 * PAGE_BYTES)
+    for (let at = 0; at < content.length; at += part.length) await file.read(part, at)
+    await file.write([more], content.length)
+    const expected = Buffer.concat([content.fill(0, lostAt, lostAt + PAGE_BYTES), more])
+    const found = Buffer.alloc(expected.length)
+    await file.read(found, 0)
+    assert(found.equals(expected), 'the file has other bytes')
+  } finally {
+    file.closeSync()
+  }
+  return `${errors.length} lost page reported`
 }
 
 /** A store on such a disk, with the messages that it must have. */
@@ -89,24 +127,6 @@ class WornStore {
     return figures
   }
 
-  /** The kernel can hold the lost page and the end of a file as one unit, which it must read before a write. */
-  async isWritten(): Promise<string> {
-    const first = await this.#start()
-    // so that the last files of the queues are half full
-    await this.#send(first, COUNT / 2)
-    await first.stop()
-    this.#loseAt(this.#history.acked.size - 20)
-    const [queue = ''] = this.#filesIn('consumequeue', TOPIC, '1').slice(-1)
-    const lastPage = Math.floor(readFileSync(queue).findLastIndex(Boolean) / PAGE_BYTES)
-    this.#disk.lose([queue], (position) => position === (lastPage - 1) * PAGE_BYTES)
-    const broker = await this.#start()
-    await this.#consume(broker)
-    await this.#send(broker)
-    const figures = await this.#consume(broker)
-    await broker.stop()
-    return figures
-  }
-
   async isAway(): Promise<string> {
     const broker = await this.#start()
     const restore = this.#disk.lose([
@@ -137,14 +157,14 @@ class WornStore {
     return this.#lab.broker({ dir: this.#dir, settings: { ...smallFiles, defaultTopicQueueNums: '2' } })
   }
 
-  async #send(broker: BrokerProcess, count = COUNT): Promise<void> {
+  async #send(broker: BrokerProcess): Promise<void> {
     const client = await this.#lab.client(broker)
     const producer = client.producer()
     const one = async (): Promise<void> => {
       const { sequence, body } = this.#history.next()
       this.#history.stored(sequence, TOPIC, await producer.send({ topic: TOPIC, body }))
     }
-    for (let left = count; left > 0; left -= SENDS_AT_ONCE)
+    for (let left = COUNT; left > 0; left -= SENDS_AT_ONCE)
       await Promise.all(Array.from({ length: SENDS_AT_ONCE }, one))
     await this.#lab.close(client)
   }

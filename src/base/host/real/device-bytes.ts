@@ -5,6 +5,11 @@ import { alignedBuffer, BLOCK_BYTES } from '../zero-tail.ts'
 /** Errors of a device. Direct reads on Linux can return others than EIO. */
 export const DEVICE_ERRORS: ReadonlySet<string | undefined> = new Set(['EIO', 'ENODATA', 'EILSEQ'])
 
+/** The first bytes of a buffer for a direct read. btrfs uses the page cache after all if they are not in memory yet. */
+export function touched(buffer: Buffer, bytes: number): Buffer {
+  return buffer.subarray(0, bytes).fill(0)
+}
+
 /**
  * Whether the data on the device between two offsets is the same as in the page cache. A datasync
  * may have reported this wrongly. True if the file system does not support direct reads, because it
@@ -39,7 +44,7 @@ function isSame(direct: number, path: string, from: number, end: number): boolea
       // a block that is not even in the page cache cannot be saved
       if (count !== undefined) {
         // Linux can report the failed write once more, to a direct read
-        if (tryRead(direct, onDevice.subarray(0, length), at) === undefined) return false
+        if (tryRead(direct, touched(onDevice, length), at) === undefined) return false
         const last = Math.min(end - at, count)
         const first = Math.min(Math.max(from - at, 0), last)
         if (onDevice.compare(shown, first, last, first, last) !== 0) return false

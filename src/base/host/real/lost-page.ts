@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import { errnoOf } from '../../errors.ts'
 import { PAGE_BYTES } from '../../host.ts'
 import { alignedBuffer } from '../zero-tail.ts'
-import { DEVICE_ERRORS } from './device-bytes.ts'
+import { DEVICE_ERRORS, touched } from './device-bytes.ts'
 
 /**
  * Distances, in pages, of the neighbours that are read to test the device. Near ones come first,
@@ -58,7 +58,9 @@ export function readDirectSync({ path, at }: Page): Read {
   let handle: number | undefined
   try {
     handle = fs.openSync(path, O_RDONLY | O_DIRECT)
-    return Buffer.from(buffer.subarray(0, fs.readSync(handle, buffer, 0, PAGE_BYTES, at)))
+    return Buffer.from(
+      buffer.subarray(0, fs.readSync(handle, touched(buffer, PAGE_BYTES), 0, PAGE_BYTES, at)),
+    )
   } catch (error) {
     return failureOf(error)
   } finally {
@@ -76,7 +78,7 @@ export async function readDirect({ path, at }: Page): Promise<Read> {
   let handle: fs.promises.FileHandle | undefined
   try {
     handle = await fs.promises.open(path, O_RDONLY | O_DIRECT)
-    const { bytesRead } = await handle.read(buffer, 0, PAGE_BYTES, at)
+    const { bytesRead } = await handle.read(touched(buffer, PAGE_BYTES), 0, PAGE_BYTES, at)
     return Buffer.from(buffer.subarray(0, bytesRead))
   } catch (error) {
     return failureOf(error)
