@@ -126,6 +126,19 @@ test('a dead letter of another protocol has its original destination', async (t)
   assert.deepEqual(client.messages[0]?.originalDestinations, [{ kind: 'queue', name: 'q'.repeat(99) }])
 })
 
+test('the copy of a dead letter keeps its original destination', async (t) => {
+  const site = await TestOpenWire.open(t)
+  const client = await site.connect('a')
+  client.consume('dead')
+  const originals = [[{ kind: 'queue', name: 'q' }], [{ kind: 'topic', name: 't' }], []] as const
+  for (const originalDestinations of originals) client.send('dead', 'a', { originalDestinations })
+  await site.expect(client, 'got a', 'got a', 'got a')
+  assert.deepEqual(
+    client.messages.map(({ originalDestinations }) => originalDestinations),
+    originals,
+  )
+})
+
 test('an error in a delivery ends its connection, and keeps the message', async (t) => {
   const site = await TestOpenWire.open(t)
   const [client, reader] = [await site.connect('a'), await site.connect('r')]

@@ -7,7 +7,7 @@ import type { Typed } from '../../../protocol/jms/typed.ts'
 import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
-import { skipDestination } from '../codec/destinations.ts'
+import { readDestinations, skipDestination } from '../codec/destinations.ts'
 import { encodeMap, Primitives, skipValue } from '../codec/primitives.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
 import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
@@ -17,6 +17,7 @@ import {
   HAS_CONTENT_AT,
   IS_COMPRESSED_AT,
   jmsPriorityOf,
+  keepOriginal,
   OPENWIRE_FORMAT,
   skipHeaders,
   skipProducerId,
@@ -44,13 +45,13 @@ export class IncomingMessage implements Sending {
     const { buffer } = reader
     const head = this.#head.reset().byte(type).zeros(2)
     if (type === MESSAGE_TYPES.blob) throw new Refusal('unsupported', 'blob messages are not supported')
-    skipDestination(reader)
+    const original = readOriginal(reader)
     this.#readId(reader)
     readTransactionId(reader)
     this.#readHeaders(reader, clock)
     const hasContent = reader.flag()
     message.setBody(buffer, reader.skip(hasContent ? reader.int() : 0), reader.at)
-    this.#readProperties(reader)
+    this.#readProperties(reader, original)
     if (reader.flag()) throw new Refusal('unsupported', 'an advisory message cannot be sent')
     if (reader.has(ID_TYPES.consumer)) {
       reader.skipString()
@@ -87,7 +88,7 @@ export class IncomingMessage implements Sending {
     this.message.ttlMs = expiresMs > 0 && expiresMs < 2 ** 47 ? Math.max(expiresMs - clock.nowMs(), 0) : -1
   }
 
-  #readProperties(reader: Reader): void {
+  #readProperties(reader: Reader, original: Destination | undefined): void {
     const { at: fieldAt, buffer, end } = reader
     const bytes = reader.flag() ? reader.int() : 0
     const at = reader.skip(bytes)
@@ -98,9 +99,14 @@ export class IncomingMessage implements Sending {
         'invalid',
         `the properties of a message have ${bytes} bytes, but the limit is ${PROPERTIES_BYTES_MAX}`,
       )
-    if (bytes === 0) this.#head.flag(false)
-    else if (isScheduled(reader.set(buffer, at, at + bytes)))
-      this.#schedule(new Primitives(reader.set(buffer, at, at + bytes)).map())
+    const isDelayed = bytes > 0 && isScheduled(reader.set(buffer, at, at + bytes))
+    if (isDelayed || original) {
+      const properties =
+        bytes > 0 ? new Primitives(reader.set(buffer, at, at + bytes)).map() : new Map<string, Typed>()
+      if (isDelayed) this.#schedule(properties)
+      if (original) keepOriginal(properties, original)
+      this.#head.bytes(encodeMap(properties))
+    } else if (bytes === 0) this.#head.flag(false)
     else this.#head.raw(buffer, fieldAt, at + bytes)
     reader.set(buffer, at + bytes, end)
   }
@@ -108,8 +114,14 @@ export class IncomingMessage implements Sending {
   #schedule(properties: Map<string, Typed>): void {
     schedule(this.message, delayOf(properties))
     properties.delete(DELAY_PROPERTY)
-    this.#head.bytes(encodeMap(properties))
   }
+}
+
+/** Only the copy of a dead letter has an original destination. */
+function readOriginal(reader: Reader): Destination | undefined {
+  const { at, buffer, end } = reader
+  skipDestination(reader)
+  return reader.at === at + 1 ? undefined : readDestinations(reader.set(buffer, at, end))[0]
 }
 
 /** Checks the properties up to the first one of the scheduler. */

@@ -9,6 +9,7 @@ import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../../broker/exchanges/mode
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { JmsHead } from '../../../protocol/jms/content.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
+import type { Typed } from '../../../protocol/jms/typed.ts'
 import { readDestinations, skipDestination, writeDestinations } from '../codec/destinations.ts'
 import { encodeMap, Primitives } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
@@ -20,9 +21,6 @@ export const OPENWIRE_FORMAT = 3
 export const HAS_CONTENT_AT = 1
 export const IS_COMPRESSED_AT = 2
 export const ID_AT = 3
-
-/** The properties that the broker adds to a dead letter make its head larger than this. */
-const DEAD_HEAD_BYTES_MIN = 128
 
 /** Checks the fields from the group id to the JMS type. @returns where the expiration is */
 export function skipHeaders(reader: Reader): number {
@@ -82,8 +80,7 @@ export function decodeHead({ head, headAt, headEnd }: QueueMessage): JmsHead {
 /** Like `originalDestinationsIn`, for a message that was stored in this format. */
 export function originalDestinationsOf(message: QueueMessage): Destination[] {
   const { head, headAt, headEnd } = message
-  if (headEnd - headAt < DEAD_HEAD_BYTES_MIN || !head.subarray(headAt, headEnd).includes(ORIGINAL_ADDRESS))
-    return []
+  if (!head.subarray(headAt, headEnd).includes(ORIGINAL_ADDRESS)) return []
   return originalDestinationsIn(decodeHead(message))
 }
 
@@ -92,6 +89,13 @@ export function originalDestinationsIn({ properties }: JmsHead): Destination[] {
   const name = properties.get(ORIGINAL_ADDRESS)
   if (typeof name !== 'string' || name.trim() === '') return []
   return [{ kind: name === properties.get(ORIGINAL_QUEUE) ? 'queue' : 'topic', name }]
+}
+
+/** The reverse of `originalDestinationsIn`. A dead letter of TernMQ has the properties already. */
+export function keepOriginal(properties: Map<string, Typed>, { kind, name }: Destination): void {
+  if (properties.has(ORIGINAL_ADDRESS)) return
+  properties.set(ORIGINAL_ADDRESS, name)
+  if (kind === 'queue') properties.set(ORIGINAL_QUEUE, name)
 }
 
 /** For a message of another protocol. */
