@@ -59,6 +59,27 @@ it('BrokerRegistration soon detects that another broker of its name has register
   await registration.stop()
 })
 
+it('BrokerRegistration names the setting for a NameServer that wants a signature', async (t) => {
+  const test = BrokerFixture.open()
+  t.after(() => test.close())
+  const warn = t.mock.method(test.broker.host.log, 'warn')
+  const client = { invoke: async () => response(16) }
+  const claim = new NameClaim(test.broker, client)
+  const settings = {
+    namesrvAddrs: [NAMESRV],
+    periodMs: 30_000,
+    haServerAddr: '',
+    history: { wasAccepted: false },
+  }
+  const registration = new BrokerRegistration(test.broker, { client, claim, settings })
+  assert.equal(await registration.start(), 0)
+  assert.match(
+    JSON.stringify(warn.mock.calls.map((call) => call.arguments)),
+    /innerClientAuthenticationCredentials/,
+  )
+  await registration.stop()
+})
+
 it('BrokerRegistration registers again when a broker that had taken its entry is gone', async (t) => {
   const test = BrokerFixture.open()
   t.after(() => test.close())

@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf } from '../../base/errors.ts'
 import type { Timer } from '../../base/host.ts'
 import { StallWatch } from '../../base/stall-watch.ts'
 import type { RegistrationState } from '../../broker/admin/registration-state.ts'
@@ -13,6 +13,7 @@ import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-c
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupName } from './group-name.ts'
 import type { NameClaim } from './name-claim.ts'
+import { rejectionOf } from './rejection.ts'
 import { emptyPart, namePart, TopicUpload } from './topic-upload.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
@@ -441,10 +442,7 @@ export class BrokerRegistration {
       return false
     }
     this.#isRefused = true
-    throw new MqError(
-      'refused',
-      `the NameServer rejected the registration with code ${response.code}: ${response.remark ?? ''}`,
-    )
+    throw rejectionOf(response.code, response.remark)
   }
 
   /**

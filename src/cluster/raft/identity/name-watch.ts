@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../../base/errors.ts'
+import { messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { KEPT_OUT_NAMESPACE } from '../../../protocol/body/cluster-info.ts'
 import { isInRoster } from '../../../protocol/body/replication-status.ts'
@@ -14,6 +14,7 @@ import { MASTER_ID } from '../../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import { GroupRequests } from '../../registration/group-requests.ts'
 import { registeredGroup } from '../../registration/registered-members.ts'
+import { rejectionOf } from '../../registration/rejection.ts'
 import { isEarlier, type Sighting } from './name-rules.ts'
 
 /** Pause between two looks: while this group has the name, and otherwise. */
@@ -117,10 +118,7 @@ export class NameWatch {
       fields,
     )
     if (code !== ResponseCode.SUCCESS && code !== ResponseCode.QUERY_NOT_FOUND)
-      throw new MqError(
-        'refused',
-        `the NameServer rejected the registration with code ${code}: ${remark ?? ''}`,
-      )
+      throw rejectionOf(code, remark)
     const [stored, own, nowMs] = [parseHolder(extFields.value), this.#parts.own(), host.clock.monoMs()]
     if (this.state !== 'up' || stored?.id !== this.stored?.id)
       [this.#strangerMs, this.#leaderMs] = [nowMs, nowMs]
