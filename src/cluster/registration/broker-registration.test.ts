@@ -59,7 +59,7 @@ it('BrokerRegistration soon detects that another broker of its name has register
   await registration.stop()
 })
 
-it('BrokerRegistration names the setting for a NameServer that wants a signature', async (t) => {
+it('BrokerRegistration names the missing setting if a NameServer requires a signature', async (t) => {
   const test = BrokerFixture.open()
   t.after(() => test.close())
   const warn = t.mock.method(test.broker.host.log, 'warn')
