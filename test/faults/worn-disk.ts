@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { RealDisk } from '#ternmq/base/host/real/real-disk.ts'
 import { WornDisk } from '#ternmq/base/host/worn/worn-disk.ts'
+import type { File } from '#ternmq/base/host.ts'
 import type { ReceivedMessage } from '#ternmq/client/index.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
 import { MAIN } from '../harness/server-process.ts'
@@ -47,7 +48,17 @@ export const wornDisk: Suite = {
     await lab.check('a running broker delivers all other messages', () => store.isRunning())
     await lab.check('a broker that was killed delivers all other messages', () => store.isKilled())
     await lab.check('a file takes a write right behind a lost page', () =>
-      writeBehindLoss(new WornBtrfs(lab)),
+      changeBehindLoss(new WornBtrfs(lab), async (file, content) => {
+        const more = randomBytes(500)
+        await file.write([more], content.length)
+        return Buffer.concat([content, more])
+      }),
+    )
+    await lab.check('a file can be cut right behind a lost page', () =>
+      changeBehindLoss(new WornBtrfs(lab), async (file, content) => {
+        file.truncateSync(content.length - 50)
+        return content.subarray(0, -50)
+      }),
     )
     await lab.check('no message is lost if the device fails for a moment', () => store.isAway())
     await lab.check('store check finds the damage, and store rebuild keeps all other messages', () =>
@@ -56,18 +67,19 @@ export const wornDisk: Suite = {
   },
 }
 
-/** After long reads, the kernel holds the lost page and the next as one unit, which it must read before a write. */
-async function writeBehindLoss(disk: WornBtrfs): Promise<string> {
+/**
+ * After long reads, the kernel holds the lost page and the next as one unit, which it must read before a change.
+ * @param change returns what the file must then begin with
+ */
+async function changeBehindLoss(
+  disk: WornBtrfs,
+  change: (file: File, content: Buffer) => Promise<Buffer>,
+): Promise<string> {
   const path = join(disk.dir, 'file')
   const lostAt = 274 * PAGE_BYTES
-  const [content, more] = [randomBytes(lostAt + PAGE_BYTES + 100), randomBytes(500)]
-  const errors: string[] = []
-  const log = {
-    debug: ignore,
-    info: ignore,
-    warn: ignore,
-    error: (_: object, text: string) => errors.push(text),
-  }
+  const content = randomBytes(lostAt + PAGE_BYTES + 100)
+  const reported: object[] = []
+  const log = { debug: ignore, info: ignore, warn: ignore, error: (fields: object) => reported.push(fields) }
   const file = new WornDisk(new RealDisk(), log).openSync(path, 'create')
   try {
     file.truncateSync(4 * 1024 * 1024)
@@ -75,15 +87,15 @@ async function writeBehindLoss(disk: WornBtrfs): Promise<string> {
     disk.lose([path], (position) => position === lostAt)
     const part = Buffer.alloc(16 * PAGE_BYTES)
     for (let at = 0; at < content.length; at += part.length) await file.read(part, at)
-    await file.write([more], content.length)
-    const expected = Buffer.concat([content.fill(0, lostAt, lostAt + PAGE_BYTES), more])
+    const expected = await change(file, content.fill(0, lostAt, lostAt + PAGE_BYTES))
     const found = Buffer.alloc(expected.length)
     await file.read(found, 0)
     assert(found.equals(expected), 'the file has other bytes')
   } finally {
     file.closeSync()
   }
-  return `${errors.length} lost page reported`
+  assert.deepEqual(reported, [{ path, position: lostAt, bytes: PAGE_BYTES }])
+  return 'only that page was reported'
 }
 
 /** A store on such a disk, with the messages that it must have. */

@@ -44,7 +44,7 @@ export function dataEndPastCache(path: string, position: number): number | undef
   let handle: number | undefined
   try {
     handle = fs.openSync(path, O_RDONLY | O_DIRECT)
-    return lastDataEnd(handle, position, alignedBuffer())
+    return lastDataEnd(handle, position, touched(alignedBuffer(), PART_BYTES))
   } catch {
     // mostly EINVAL; errors of the file itself are reported by the reads through the page cache
     return undefined
@@ -83,6 +83,11 @@ function lastDataEnd(handle: number, position: number, buffer: Buffer): number {
 export function alignedBuffer(): Buffer {
   const pages = PART_BYTES / WASM_PAGE_BYTES
   return Buffer.from(new WebAssembly.Memory({ initial: pages, maximum: pages }).buffer)
+}
+
+/** The first bytes of a buffer for a direct read. btrfs uses the page cache after all if they are not in memory yet. */
+export function touched(buffer: Buffer, bytes: number): Buffer {
+  return buffer.subarray(0, bytes).fill(0)
 }
 
 const zeros = Buffer.alloc(PART_BYTES)

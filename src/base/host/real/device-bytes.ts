@@ -1,14 +1,9 @@
 import fs from 'node:fs'
 import { errnoOf, isOutOfFiles } from '../../errors.ts'
-import { alignedBuffer, BLOCK_BYTES } from '../zero-tail.ts'
+import { alignedBuffer, BLOCK_BYTES, touched } from '../zero-tail.ts'
 
 /** Errors of a device. Direct reads on Linux can return others than EIO. */
 export const DEVICE_ERRORS: ReadonlySet<string | undefined> = new Set(['EIO', 'ENODATA', 'EILSEQ'])
-
-/** The first bytes of a buffer for a direct read. btrfs uses the page cache after all if they are not in memory yet. */
-export function touched(buffer: Buffer, bytes: number): Buffer {
-  return buffer.subarray(0, bytes).fill(0)
-}
 
 /**
  * Whether the data on the device between two offsets is the same as in the page cache. A datasync

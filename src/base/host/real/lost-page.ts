@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import { errnoOf } from '../../errors.ts'
 import { PAGE_BYTES } from '../../host.ts'
-import { alignedBuffer } from '../zero-tail.ts'
-import { DEVICE_ERRORS, touched } from './device-bytes.ts'
+import { alignedBuffer, touched } from '../zero-tail.ts'
+import { DEVICE_ERRORS } from './device-bytes.ts'
 
 /**
  * Distances, in pages, of the neighbours that are read to test the device. Near ones come first,

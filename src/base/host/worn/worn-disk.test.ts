@@ -61,38 +61,62 @@ async function read(file: File, position = 0, length = SIZE_BYTES + 5000): Promi
   return target.subarray(0, await file.read(target, position))
 }
 
-/** A page cache that holds a whole file as one unit, so that it fails if one page is lost and it must read any. */
+/** A page cache whose units fail if one of their pages is lost and it must read any. */
 class CoarseDisk extends FaultyDisk {
+  unitBytes = 512 * PAGE_BYTES
+  /** A unit that is in the cache, whatever the device has lost. */
+  cached: { at: number; bytes: Buffer } | undefined
   cachedReadCount = 0
 
   override openSync(path: string, mode: OpenMode): File {
     const [file, device] = [super.openSync(path, mode), super.openSync(path, 'read')]
+    const readUnit = (position: number): Buffer => {
+      const at = position - (position % this.unitBytes)
+      return at === this.cached?.at ? this.cached.bytes : readSync(device, at, this.unitBytes)
+    }
     file.readSync = (target, position) => {
       this.cachedReadCount++
-      readSync(device)
-      return device.readSync(target, position)
+      for (let done = 0; ; ) {
+        const part = readUnit(position + done).subarray((position + done) % this.unitBytes)
+        done += part.copy(target, done)
+        if (part.length === 0 || done === target.length) return done
+      }
     }
     file.read = async (target, position) => file.readSync(target, position)
-    const writeSync = file.writeSync.bind(file)
+    const [writeSync, truncateSync] = [file.writeSync.bind(file), file.truncateSync.bind(file)]
     file.writeSync = (buffers, position) => {
-      if (position % PAGE_BYTES !== 0) readSync(device)
+      if (position % PAGE_BYTES !== 0) readUnit(position)
       return writeSync(buffers, position)
     }
     file.write = async (buffers, position) => file.writeSync(buffers, position)
+    file.truncateSync = (sizeBytes) => {
+      const edge = Math.min(sizeBytes, file.sizeSync())
+      if (edge % PAGE_BYTES !== 0) readUnit(edge)
+      truncateSync(sizeBytes)
+    }
     file.readPageSync = (at) => (this.isLostSync(path, at) ? undefined : readSync(device, at, PAGE_BYTES))
     file.readPage = async (at) => file.readPageSync?.(at)
     return file
   }
 }
 
-/** A page cache that fails for the first page, and has more than the device, as after a failed sync. */
+function coarse(content: Buffer, ...pages: number[]): { disk: CoarseDisk; file: File } {
+  const disk = new CoarseDisk({ clock: new VirtualClock(0) })
+  const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
+  file.writeSync([content], 0)
+  file.datasyncSync()
+  for (const page of pages) assert(disk.lose('/f', page * PAGE_BYTES))
+  return { disk, file }
+}
+
+/** A page cache that fails for the first two pages, and has more than the device, as after a failed sync. */
 class StaleDisk extends FaultyDisk {
   readonly onDevice = Buffer.alloc(SIZE_BYTES)
 
   override openSync(path: string, mode: OpenMode): File {
     const [file, cache] = [super.openSync(path, mode), super.openSync(path, 'read')]
     file.readSync = (target, position) => {
-      if (position < PAGE_BYTES) throw Object.assign(new Error('i/o error'), { code: 'EIO' })
+      if (position < 2 * PAGE_BYTES) throw Object.assign(new Error('i/o error'), { code: 'EIO' })
       return cache.readSync(target, position)
     }
     file.read = async (target, position) => file.readSync(target, position)
@@ -105,11 +129,7 @@ class StaleDisk extends FaultyDisk {
 describe('WornDisk', () => {
   it('reads the pages that fail only because the page cache joins them with a lost one', async () => {
     for (const readAll of [readSync, read]) {
-      const disk = new CoarseDisk({ clock: new VirtualClock(0) })
-      const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
-      file.writeSync([CONTENT], 0)
-      file.datasyncSync()
-      assert(disk.lose('/f', 2 * PAGE_BYTES))
+      const { disk, file } = coarse(CONTENT, 2)
       assert.deepEqual(await readAll(file, 100), without(2).subarray(100))
       // the whole range, its first page, the lost one, and the incomplete last one
       assert.equal(disk.cachedReadCount, 4)
@@ -118,15 +138,43 @@ describe('WornDisk', () => {
     }
   })
 
+  it('asks the page cache only a few times for a unit whose pages end with zeros', async () => {
+    const content = Buffer.alloc(512 * PAGE_BYTES)
+    for (let at = 0; at < content.length; at += PAGE_BYTES) content[at] = 1
+    for (const readAll of [readSync, read]) {
+      const { disk, file } = coarse(content, 300)
+      const expected = Buffer.from(content).fill(0, 300 * PAGE_BYTES, 301 * PAGE_BYTES)
+      assert((await readAll(file, 0, content.length)).equals(expected))
+      // the whole range, the pages 0, 1, 2, 4 and so on to 256, and the lost one
+      assert.equal(disk.cachedReadCount, 12)
+    }
+  })
+
   it('writes to a page that the page cache joins with a lost one', async () => {
     for (const method of ['writeSync', 'write'] as const) {
-      const disk = new CoarseDisk({ clock: new VirtualClock(0) })
-      const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
-      file.writeSync([CONTENT], 0)
-      file.datasyncSync()
-      assert(disk.lose('/f', PAGE_BYTES))
+      const { file } = coarse(CONTENT, 1)
       assert.equal(await file[method]([Buffer.from('more')], SIZE_BYTES), 4)
       assert.deepEqual(readSync(file), Buffer.concat([without(1), Buffer.from('more')]))
+    }
+  })
+
+  it('keeps a lost page that the page cache still has when a write near it fails', async () => {
+    for (const method of ['writeSync', 'write'] as const) {
+      const { disk, file } = coarse(CONTENT, 0, 2)
+      disk.unitBytes = 2 * PAGE_BYTES
+      disk.cached = { at: 0, bytes: CONTENT.subarray(0, disk.unitBytes) }
+      const at = 3 * PAGE_BYTES + 5
+      await file[method]([CONTENT.subarray(at, at + 10)], at)
+      assert.deepEqual(readSync(file), without(2))
+      assert(disk.isLostSync('/f', 0), 'the page was overwritten')
+    }
+  })
+
+  it('changes the size within a page that the page cache joins with a lost one', () => {
+    for (const sizeBytes of [10, 2 * PAGE_BYTES + 10, SIZE_BYTES + PAGE_BYTES]) {
+      const { file } = coarse(CONTENT, 1)
+      file.truncateSync(sizeBytes)
+      assert.deepEqual(readSync(file), Buffer.concat([without(1)], sizeBytes))
     }
   })
 

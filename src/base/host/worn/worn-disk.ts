@@ -14,7 +14,7 @@ export class WornDisk implements Disk {
   readonly #lost: LostPages
   readonly #mayWait: () => boolean
 
-  /** @param mayAsk see `WornFile`. Default: always true. */
+  /** @param mayWait see `WornFile`. Default: always true. */
   constructor(disk: Disk, log: Logger, mayWait: () => boolean = () => true) {
     this.#disk = disk
     this.#lost = new LostPages(disk, log)

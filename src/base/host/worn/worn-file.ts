@@ -1,22 +1,14 @@
 import { errnoOf } from '../../errors.ts'
 import { type File, PAGE_BYTES } from '../../host.ts'
+import { FailingUnit, pagesNear } from './cache-units.ts'
 import type { LostPages } from './lost-pages.ts'
 
 const ZEROS = Buffer.alloc(PAGE_BYTES)
-
-/** The most that the page cache holds as one unit. Units begin at multiples of their size. */
-const UNIT_BYTES_MAX = 2 * 1024 * 1024
 
 /** The part of a read that is on one page. */
 interface Part {
   readonly target: Buffer
   readonly position: number
-}
-
-/** What a read has learned from its earlier pages. */
-interface Reading {
-  /** The device is then asked first, as each further attempt in the page cache could wait for the lost page again. */
-  isCacheFailing: boolean
 }
 
 /**
@@ -31,7 +23,7 @@ export class WornFile implements File {
   readonly #mayWait: () => boolean
 
   /**
-   * @param mayAsk whether a synchronous read may wait for the device to find out which pages are
+   * @param mayWait whether a synchronous read may wait for the device to find out which pages are
    *   lost
    */
   constructor(file: File, path: string, lost: LostPages, mayWait: () => boolean) {
@@ -50,9 +42,9 @@ export class WornFile implements File {
       }
     }
     const parts = this.#parts(target, position)
-    const reading = { isCacheFailing: false }
+    const unit = new FailingUnit()
     let part = parts.next()
-    while (!part.done) part = parts.next(this.#readPartSync(part.value, reading))
+    while (!part.done) part = parts.next(this.#readPartSync(part.value, unit))
     return part.value
   }
 
@@ -65,9 +57,9 @@ export class WornFile implements File {
       }
     }
     const parts = this.#parts(target, position)
-    const reading = { isCacheFailing: false }
+    const unit = new FailingUnit()
     let part = parts.next()
-    while (!part.done) part = parts.next(await this.#readPart(part.value, reading))
+    while (!part.done) part = parts.next(await this.#readPart(part.value, unit))
     return part.value
   }
 
@@ -76,12 +68,7 @@ export class WornFile implements File {
     try {
       written = this.#file.writeSync(buffers, position)
     } catch (error) {
-      if (errnoOf(error) !== 'EIO') throw error
-      const lost = this.#edges(buffers, position)
-        .flatMap((edge) => suspectsOf(edge, this.#file.readPageSync?.(edge)))
-        .filter((page) => this.#lost.isLostSync(this.#path, page))
-      if (lost.length === 0) throw error
-      this.#renew(lost)
+      this.#renewCausesSync(error, edgesOf(position, endOf(buffers, position)))
       written = this.#file.writeSync(buffers, position)
     }
     this.#lost.forget(this.#path, position, position + written)
@@ -93,13 +80,7 @@ export class WornFile implements File {
     try {
       written = await this.#file.write(buffers, position)
     } catch (error) {
-      if (errnoOf(error) !== 'EIO') throw error
-      const lost: number[] = []
-      for (const edge of this.#edges(buffers, position))
-        for (const page of suspectsOf(edge, await this.#file.readPage?.(edge)))
-          if (await this.#lost.isLost(this.#path, page)) lost.push(page)
-      if (lost.length === 0) throw error
-      this.#renew(lost)
+      await this.#renewCauses(error, edgesOf(position, endOf(buffers, position)))
       written = await this.#file.write(buffers, position)
     }
     this.#lost.forget(this.#path, position, position + written)
@@ -118,9 +99,8 @@ export class WornFile implements File {
     try {
       this.#file.truncateSync(sizeBytes)
     } catch (error) {
-      // the kernel fills the rest of the last page with zeros and must read that page first
-      if (errnoOf(error) !== 'EIO' || !this.#lost.isLostSync(this.#path, sizeBytes)) throw error
-      this.#file.truncateSync(sizeBytes - (sizeBytes % PAGE_BYTES))
+      // the kernel fills the rest of the last page with zeros
+      this.#renewCausesSync(error, edgesOf(Math.min(sizeBytes, this.#file.sizeSync())))
       this.#file.truncateSync(sizeBytes)
     }
     this.#lost.forget(this.#path, sizeBytes)
@@ -151,37 +131,37 @@ export class WornFile implements File {
     return target.length
   }
 
-  #readPartSync({ target, position }: Part, reading: Reading): number {
-    const within = position % PAGE_BYTES
-    const readPage = (): Buffer | undefined => this.#file.readPageSync?.(position - within)
-    let page = reading.isCacheFailing ? readPage() : undefined
-    if (page && isFilled(page)) return page.subarray(within).copy(target)
+  #readPartSync({ target, position }: Part, unit: FailingUnit): number {
+    const page = pageOf(position)
+    let onDevice = unit.isFailing ? this.#file.readPageSync?.(page) : undefined
+    if (onDevice && unit.isCurrent(page, onDevice)) return onDevice.subarray(position - page).copy(target)
     try {
-      reading.isCacheFailing = false
-      return this.#file.readSync(target, position)
+      const bytes = this.#file.readSync(target, position)
+      unit.noteSuccess()
+      return bytes
     } catch (error) {
       if (errnoOf(error) !== 'EIO' || !this.#mayWait()) throw error
-      reading.isCacheFailing = true
-      page ??= readPage()
-      if (!page && !this.#lost.isLostSync(this.#path, position)) throw error
-      return page?.subarray(within).copy(target) ?? this.#zeros(target, position)
+      onDevice ??= this.#file.readPageSync?.(page)
+      unit.noteFailure(page, onDevice !== undefined)
+      if (!onDevice && !this.#lost.isLostSync(this.#path, position)) throw error
+      return onDevice?.subarray(position - page).copy(target) ?? this.#zeros(target, position)
     }
   }
 
-  async #readPart({ target, position }: Part, reading: Reading): Promise<number> {
-    const within = position % PAGE_BYTES
-    const readPage = async (): Promise<Buffer | undefined> => this.#file.readPage?.(position - within)
-    let page = reading.isCacheFailing ? await readPage() : undefined
-    if (page && isFilled(page)) return page.subarray(within).copy(target)
+  async #readPart({ target, position }: Part, unit: FailingUnit): Promise<number> {
+    const page = pageOf(position)
+    let onDevice = unit.isFailing ? await this.#file.readPage?.(page) : undefined
+    if (onDevice && unit.isCurrent(page, onDevice)) return onDevice.subarray(position - page).copy(target)
     try {
-      reading.isCacheFailing = false
-      return await this.#file.read(target, position)
+      const bytes = await this.#file.read(target, position)
+      unit.noteSuccess()
+      return bytes
     } catch (error) {
       if (errnoOf(error) !== 'EIO') throw error
-      reading.isCacheFailing = true
-      page ??= await readPage()
-      if (!page && !(await this.#lost.isLost(this.#path, position))) throw error
-      return page?.subarray(within).copy(target) ?? this.#zeros(target, position)
+      onDevice ??= await this.#file.readPage?.(page)
+      unit.noteFailure(page, onDevice !== undefined)
+      if (!onDevice && !(await this.#lost.isLost(this.#path, position))) throw error
+      return onDevice?.subarray(position - page).copy(target) ?? this.#zeros(target, position)
     }
   }
 
@@ -191,12 +171,49 @@ export class WornFile implements File {
     return bytes
   }
 
-  /** The first and last page if the write covers only a part of them: the kernel must read such pages first. */
-  #edges(buffers: readonly Buffer[], position: number): number[] {
-    let end = position
-    for (const { length } of buffers) end += length
-    const inside = [position, end].filter((at) => at % PAGE_BYTES !== 0)
-    return [...new Set(inside.map((at) => at - (at % PAGE_BYTES)))]
+  /** Renews the lost pages that can have failed a change of these edges. Throws the error if there are none. */
+  #renewCausesSync(error: unknown, edges: readonly number[]): void {
+    if (errnoOf(error) !== 'EIO') throw error
+    const lost = edges
+      .flatMap((edge) => this.#suspectsSync(edge))
+      .filter((page) => this.#lost.isLostSync(this.#path, page))
+    if (lost.length === 0) throw error
+    this.#renew(lost)
+  }
+
+  async #renewCauses(error: unknown, edges: readonly number[]): Promise<void> {
+    if (errnoOf(error) !== 'EIO') throw error
+    const lost: number[] = []
+    for (const edge of edges)
+      for (const page of await this.#suspects(edge))
+        if (await this.#lost.isLost(this.#path, page)) lost.push(page)
+    if (lost.length === 0) throw error
+    this.#renew(lost)
+  }
+
+  /** If the device has the edge itself, the cause is in its unit. A page that only the cache has must be kept. */
+  #suspectsSync(edge: number): number[] {
+    if (!this.#file.readPageSync?.(edge)) return [edge]
+    return pagesNear(edge).filter((page) => !this.#file.readPageSync?.(page) && !this.#isCached(page))
+  }
+
+  async #suspects(edge: number): Promise<number[]> {
+    if (!(await this.#file.readPage?.(edge))) return [edge]
+    const pages: number[] = []
+    for (const page of pagesNear(edge))
+      if (!(await this.#file.readPage?.(page)) && !this.#isCached(page)) pages.push(page)
+    return pages
+  }
+
+  #isCached(page: number): boolean {
+    if (this.#lost.isKnown(this.#path, page)) return false
+    try {
+      this.#file.readSync(Buffer.alloc(1), page)
+      return true
+    } catch (error) {
+      if (errnoOf(error) !== 'EIO') throw error
+      return false
+    }
   }
 
   /**
@@ -218,14 +235,15 @@ export class WornFile implements File {
   }
 }
 
-/** After a failed sync, only the page cache has what was appended. The device's page then ends early, or with zeros. */
-function isFilled(page: Buffer): boolean {
-  return (page[PAGE_BYTES - 1] ?? 0) !== 0
+function pageOf(position: number): number {
+  return position - (position % PAGE_BYTES)
 }
 
-/** The pages whose loss can fail a write to a part of this one: all of its unit, if the device has the page itself. */
-function suspectsOf(page: number, onDevice: Buffer | undefined): number[] {
-  if (!onDevice) return [page]
-  const start = page - (page % UNIT_BYTES_MAX)
-  return Array.from({ length: UNIT_BYTES_MAX / PAGE_BYTES }, (_, index) => start + index * PAGE_BYTES)
+function endOf(buffers: readonly Buffer[], position: number): number {
+  return buffers.reduce((end, { length }) => end + length, position)
+}
+
+/** The pages that a change with these ends covers only in part. The kernel must read them first. */
+function edgesOf(...ends: number[]): number[] {
+  return [...new Set(ends.filter((at) => at % PAGE_BYTES !== 0).map(pageOf))]
 }
