@@ -132,10 +132,12 @@ test('the copy of a dead letter keeps its original destination', async (t) => {
   client.consume('dead')
   const originals = [[{ kind: 'queue', name: 'q' }], [{ kind: 'topic', name: 't' }], []] as const
   for (const originalDestinations of originals) client.send('dead', 'a', { originalDestinations })
-  await site.expect(client, 'got a', 'got a', 'got a')
+  // the properties cannot express a temporary one
+  client.send('dead', 'a', { originalDestinations: [{ kind: 'tempQueue', name: 'ID:a:1' }] })
+  await site.expect(client, 'got a', 'got a', 'got a', 'got a')
   assert.deepEqual(
     client.messages.map(({ originalDestinations }) => originalDestinations),
-    originals,
+    [...originals, []],
   )
 })
 

@@ -1,4 +1,5 @@
 // Properties, and the items of maps and streams: a type (1), and the value.
+import { isAscii } from '../../../protocol/bytes/repeated-text.ts'
 import { Sized, type Typed, type TypedMap } from '../../../protocol/jms/typed.ts'
 import { toModified } from './modified-utf8.ts'
 import { malformed, type Reader } from './reader.ts'
@@ -82,8 +83,19 @@ export class Primitives {
   }
 }
 
+/** Whether a name in a map begins with an ASCII text. Checks the values up to that name. */
+export function hasNameFrom(reader: Reader, prefix: string): boolean {
+  for (let left = reader.int(); left > 0; left--) {
+    const bytes = reader.uint16()
+    const at = reader.skip(bytes)
+    if (bytes >= prefix.length && isAscii(reader.buffer, at, prefix)) return true
+    skipValue(reader)
+  }
+  return false
+}
+
 /** Checks a value. Those of JMS properties are not decoded. */
-export function skipValue(reader: Reader): void {
+function skipValue(reader: Reader): void {
   const type = reader.byte()
   const bytes = type === TYPES.string ? reader.uint16() : FIXED_BYTES[type]
   if (bytes !== undefined) reader.skip(bytes)

@@ -1,14 +1,13 @@
 import type { Clock } from '../../../base/host.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { int64At } from '../../../protocol/bytes/big-endian.ts'
-import { isAscii } from '../../../protocol/bytes/repeated-text.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 import type { Typed } from '../../../protocol/jms/typed.ts'
 import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import { readDestinations, skipDestination } from '../codec/destinations.ts'
-import { encodeMap, Primitives, skipValue } from '../codec/primitives.ts'
+import { encodeMap, hasNameFrom, Primitives } from '../codec/primitives.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
 import { ID_TYPES, MESSAGE_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
@@ -99,38 +98,23 @@ export class IncomingMessage implements Sending {
         'invalid',
         `the properties of a message have ${bytes} bytes, but the limit is ${PROPERTIES_BYTES_MAX}`,
       )
-    const isDelayed = bytes > 0 && isScheduled(reader.set(buffer, at, at + bytes))
+    const isDelayed = bytes > 0 && hasNameFrom(reader.set(buffer, at, at + bytes), SCHEDULED)
     if (isDelayed || original) {
       const properties =
         bytes > 0 ? new Primitives(reader.set(buffer, at, at + bytes)).map() : new Map<string, Typed>()
-      if (isDelayed) this.#schedule(properties)
+      if (isDelayed) schedule(this.message, delayOf(properties))
+      properties.delete(DELAY_PROPERTY)
       if (original) keepOriginal(properties, original)
       this.#head.bytes(encodeMap(properties))
     } else if (bytes === 0) this.#head.flag(false)
     else this.#head.raw(buffer, fieldAt, at + bytes)
     reader.set(buffer, at + bytes, end)
   }
-
-  #schedule(properties: Map<string, Typed>): void {
-    schedule(this.message, delayOf(properties))
-    properties.delete(DELAY_PROPERTY)
-  }
 }
 
-/** Only the copy of a dead letter has an original destination. */
+/** A message has one if the client has received it, mostly as a dead letter, and sends it on. */
 function readOriginal(reader: Reader): Destination | undefined {
   const { at, buffer, end } = reader
   skipDestination(reader)
   return reader.at === at + 1 ? undefined : readDestinations(reader.set(buffer, at, end))[0]
-}
-
-/** Checks the properties up to the first one of the scheduler. */
-function isScheduled(reader: Reader): boolean {
-  for (let left = reader.int(); left > 0; left--) {
-    const bytes = reader.uint16()
-    const at = reader.skip(bytes)
-    if (bytes > SCHEDULED.length && isAscii(reader.buffer, at, SCHEDULED)) return true
-    skipValue(reader)
-  }
-  return false
 }

@@ -11,7 +11,7 @@ import type { JmsHead } from '../../../protocol/jms/content.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 import type { Typed } from '../../../protocol/jms/typed.ts'
 import { readDestinations, skipDestination, writeDestinations } from '../codec/destinations.ts'
-import { encodeMap, Primitives } from '../codec/primitives.ts'
+import { encodeMap, hasNameFrom, Primitives } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
 import { ID_TYPES } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'
@@ -21,6 +21,8 @@ export const OPENWIRE_FORMAT = 3
 export const HAS_CONTENT_AT = 1
 export const IS_COMPRESSED_AT = 2
 export const ID_AT = 3
+
+const headReader = new Reader()
 
 /** Checks the fields from the group id to the JMS type. @returns where the expiration is */
 export function skipHeaders(reader: Reader): number {
@@ -79,9 +81,9 @@ export function decodeHead({ head, headAt, headEnd }: QueueMessage): JmsHead {
 
 /** Like `originalDestinationsIn`, for a message that was stored in this format. */
 export function originalDestinationsOf(message: QueueMessage): Destination[] {
-  const { head, headAt, headEnd } = message
-  if (!head.subarray(headAt, headEnd).includes(ORIGINAL_ADDRESS)) return []
-  return originalDestinationsIn(decodeHead(message))
+  skipHeaders(atHeaders(headReader, message))
+  const isMarked = headReader.flag() && headReader.int() > 0 && hasNameFrom(headReader, ORIGINAL_ADDRESS)
+  return isMarked ? originalDestinationsIn(decodeHead(message)) : []
 }
 
 /** Where a dead letter was sent. Empty for other messages. */
@@ -93,7 +95,7 @@ export function originalDestinationsIn({ properties }: JmsHead): Destination[] {
 
 /** The reverse of `originalDestinationsIn`. A dead letter of TernMQ has the properties already. */
 export function keepOriginal(properties: Map<string, Typed>, { kind, name }: Destination): void {
-  if (properties.has(ORIGINAL_ADDRESS)) return
+  if (properties.has(ORIGINAL_ADDRESS) || (kind !== 'queue' && kind !== 'topic')) return
   properties.set(ORIGINAL_ADDRESS, name)
   if (kind === 'queue') properties.set(ORIGINAL_QUEUE, name)
 }
