@@ -55,6 +55,8 @@ describe('startFailureText', () => {
     )
     const denied = Object.assign(new Error("EACCES: permission denied, mkdir '/data'"), { code: 'EACCES' })
     assert.match(startFailureText(denied), /^cannot use the store: EACCES.*--store-path-root-dir$/)
+    for (const code of ['EIO', 'Unknown system error -74'])
+      assert.match(startFailureText(Object.assign(new Error(code), { code })), /is damaged: .* fsck$/)
     const missing = Object.assign(new Error("ENOENT: no such file or directory, mkdir '/proc/x'"), {
       code: 'ENOENT',
       syscall: 'mkdir',

@@ -3,6 +3,13 @@ import { LogLockedError } from '../../base/log-locked-error.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 
+/** Node.js has no names for EBADMSG and EUCLEAN, by which Linux reports damaged metadata. */
+const DAMAGE_ERRORS: ReadonlySet<string | undefined> = new Set([
+  'EIO',
+  'Unknown system error -74',
+  'Unknown system error -117',
+])
+
 /** Advice for errors whose message has none. */
 const advice: Readonly<Partial<Record<MqError['kind'], string>>> = {
   storeLocked: 'Stop that process, or choose another folder with --store-path-root-dir',
@@ -30,8 +37,14 @@ function textOf(error: unknown): string {
   if (errnoOf(error) !== undefined) {
     const isFolder = 'syscall' in error && error.syscall === 'mkdir'
     const what = isFolder ? 'cannot create a folder of the store' : 'cannot use the store'
-    const toDo = isDiskFull(error) ? 'Free some space on its disk' : 'Check --store-path-root-dir'
-    return `${what}: ${error.message}. ${toDo}`
+    return `${what}: ${error.message}. ${diskAdviceOf(error)}`
   }
   return error.stack ?? error.message
+}
+
+function diskAdviceOf(error: Error): string {
+  if (isDiskFull(error)) return 'Free some space on its disk'
+  if (DAMAGE_ERRORS.has(errnoOf(error)))
+    return 'The disk or its file system is damaged: check them, for example with fsck'
+  return 'Check --store-path-root-dir'
 }
