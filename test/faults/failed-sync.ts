@@ -63,6 +63,12 @@ async function logged(broker: BrokerProcess, text: string): Promise<void> {
   })
 }
 
+/** Waits for the folders that follow the first messages. The file system would not survive their creation on a full device. */
+async function hasAllFolders(dir: string): Promise<void> {
+  const paths = [join(dir, 'consumequeue', TOPIC), join(dir, 'ternmq', 'checksums')]
+  await until(() => paths.every(existsSync), { what: 'the store has its folders', withinMs: WAIT_MS_MAX })
+}
+
 /** Waits for the next successful checkpoint. */
 async function checkpoint(dir: string): Promise<void> {
   const path = join(dir, 'ternmq', 'positions')
@@ -94,6 +100,7 @@ async function goesOn(lab: Lab): Promise<string> {
   const client = await lab.client(broker)
   const history = new History('on')
   await send(client, history, 50)
+  await hasAllFolders(options.dir)
   disk.fill()
   while (history.unsureCount === 0) await send(client, history, 1)
   disk.free()
@@ -120,6 +127,7 @@ async function isKilled(lab: Lab, isNoted: boolean): Promise<string> {
   const history = new History('killed')
   await send(client, history, 100)
   await pause(2 * FLUSH_INTERVAL_MS)
+  await hasAllFolders(options.dir)
   disk.fill()
   await send(client, history, 100)
   await logged(broker, 'could not sync the log to disk')

@@ -43,6 +43,8 @@ export class ThinDisk {
 
   /** Uses up the space of the device. The file system does not notice it. */
   fill(): void {
+    // without a journal, a new folder is destroyed if its first write fails
+    run('sync', ['--file-system', this.dir])
     const filler = openSync(this.#filler, 'w')
     try {
       for (;;) writeSync(filler, FILLER)
