@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { messageOf } from '#ternmq/base/errors.ts'
 import type { Verified } from '#ternmq/tiering/tools/verify.ts'
@@ -21,6 +23,8 @@ const SETTINGS = {
 }
 const RAFT_PART = 1 / 4
 const REPLACEMENT_CYCLES = 8
+/** Few enough to be sorted within the wait for the sweep. */
+const UNSORTED_FILES_MAX = 8
 
 type Shape = 'single' | 'raft'
 
@@ -134,9 +138,17 @@ function ownerAmong(brokers: readonly BrokerProcess[]): Promise<BrokerProcess> {
   return eventually(find, { what: 'an owner of the bucket', everyMs: 100 })
 }
 
+/** Short lives leave a backlog in the log. While the broker sorts it, some upload is always under way. */
+async function awaitSorted({ dir }: BrokerProcess): Promise<void> {
+  const count = (): number => readdirSync(join(dir, 'commitlog')).length
+  for (let left = count(); left > UNSORTED_FILES_MAX; left = count())
+    await until(() => count() < left, { what: `one of ${left} log files is sorted` })
+}
+
 /** Reads after the sweep, which must not have deleted a live object. */
 async function checkEnd({ cluster, load, place, t }: Scene): Promise<string> {
   const leader = await cluster.settled()
+  await awaitSorted(leader)
   const verify = async (...flags: string[]): Promise<Verified> =>
     (await tierCommand<{ brokers: [Verified] }>(t, place, leader.dir, ['verify', ...flags])).brokers[0]
   const checkSwept = async (): Promise<void> => {
