@@ -20,7 +20,8 @@ export async function keeperDown(lab: Lab, plan: Plan): Promise<void> {
   const loops = new Loops(lab.cleanup)
   const amqp = await startAmqp(machines, loops, seed)
   const [keeper, kafka, java, grpc] = await Promise.all([
-    machines.join(),
+    // otherwise it would also coordinate some of Kafka's groups and transactions
+    machines.join({ takesTopics: false }),
     startKafka(lab, machines),
     startOfficial(lab, machines, { language: 'java', topic: STEADY.topic, mode: 'default' }),
     startOfficial(lab, machines, { language: 'grpc', topic: STEADY.topic, mode: 'default' }),

@@ -86,8 +86,8 @@ export class Machines {
   }
 
   /** Starts an empty machine. */
-  async join(): Promise<Supervisor> {
-    return this.#add(await this.#plan.network.add(), ['--join'], {})
+  async join(settings: Settings = {}): Promise<Supervisor> {
+    return this.#add(await this.#plan.network.add(), ['--join'], settings)
   }
 
   /** Runs a command once. @throws AssertionError if it fails */
