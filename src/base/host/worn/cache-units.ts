@@ -16,21 +16,35 @@ export class FailingUnit {
   isFailing = false
   /** The first page that has failed although the device has it. */
   #first: number | undefined
-  #end = 0
+  /** The end of the smallest block with all such pages. A device that fails only for a moment does not move it far. */
+  #likelyEnd = 0
+  /** A block that begins with such a page. Its unit has a lost page, so it has all of the block until one is met. */
+  #block = { start: 0, bytes: 0 }
 
   noteSuccess(): void {
     this.isFailing = false
     this.#first = undefined
+    this.#block = { start: 0, bytes: 0 }
   }
 
-  /** Two healthy pages that fail count as one unit, which then reaches at least to the end of a block that has both. */
   noteFailure(page: number, isOnDevice: boolean): void {
     this.isFailing = true
-    if (!isOnDevice) return
+    if (!isOnDevice) {
+      this.noteLost(page)
+      return
+    }
     if (this.#first === undefined || this.#first < page - (page % UNIT_BYTES_MAX)) this.#first = page
     let bytes = PAGE_BYTES
     while (page - (page % bytes) > this.#first) bytes *= 2
-    this.#end = page - (page % bytes) + bytes
+    this.#likelyEnd = page - (page % bytes) + bytes
+    if (this.#isInBlock(page)) return
+    this.#block = { start: page, bytes: UNIT_BYTES_MAX }
+    while (page % this.#block.bytes !== 0) this.#block.bytes /= 2
+  }
+
+  /** The unit may end with the smallest block that has this page. */
+  noteLost(page: number): void {
+    while (page < this.#block.start + this.#block.bytes / 2) this.#block.bytes /= 2
   }
 
   /**
@@ -38,6 +52,10 @@ export class FailingUnit {
    * appended, and the device's page ends early or with zeros. A failed change in the middle of a page is not noticed.
    */
   isCurrent(page: number, onDevice: Buffer): boolean {
-    return page < this.#end || (onDevice[PAGE_BYTES - 1] ?? 0) !== 0
+    return (page < this.#likelyEnd && this.#isInBlock(page)) || (onDevice[PAGE_BYTES - 1] ?? 0) !== 0
+  }
+
+  #isInBlock(page: number): boolean {
+    return page < this.#block.start + this.#block.bytes
   }
 }

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type Disk, type File, type Logger, type OpenMode, PAGE_BYTES } from '../../host.ts'
 import { FaultyDisk } from '../simulated/faulty-disk.ts'
+import { SeededRandom } from '../simulated/seeded-random.ts'
 import { VirtualClock } from '../simulated/virtual-clock.ts'
 import { WornDisk } from './worn-disk.ts'
 
@@ -109,21 +110,32 @@ function coarse(content: Buffer, ...pages: number[]): { disk: CoarseDisk; file: 
   return { disk, file }
 }
 
-/** A page cache that fails for the first two pages, and has more than the device, as after a failed sync. */
+/** A page cache that fails for some pages, and has more than the device, as after a failed sync. */
 class StaleDisk extends FaultyDisk {
-  readonly onDevice = Buffer.alloc(SIZE_BYTES)
+  onDevice = Buffer.alloc(SIZE_BYTES)
+  failing = [0, 1]
 
   override openSync(path: string, mode: OpenMode): File {
     const [file, cache] = [super.openSync(path, mode), super.openSync(path, 'read')]
     file.readSync = (target, position) => {
-      if (position < 2 * PAGE_BYTES) throw Object.assign(new Error('i/o error'), { code: 'EIO' })
+      const end = position + target.length
+      if (this.failing.some((page) => page * PAGE_BYTES < end && (page + 1) * PAGE_BYTES > position))
+        throw Object.assign(new Error('i/o error'), { code: 'EIO' })
       return cache.readSync(target, position)
     }
     file.read = async (target, position) => file.readSync(target, position)
-    file.readPageSync = (at) => this.onDevice.subarray(at, at + PAGE_BYTES)
+    file.readPageSync = (at) =>
+      this.isLostSync(path, at) ? undefined : this.onDevice.subarray(at, at + PAGE_BYTES)
     file.readPage = async (at) => file.readPageSync?.(at)
     return file
   }
+}
+
+/** Splits these pages into units of a page cache. */
+function unitsOf(pages: number[], random: SeededRandom): number[][] {
+  if (pages.length === 1 || random.u32() % 3 === 0) return [pages]
+  const half = pages.length / 2
+  return [...unitsOf(pages.slice(0, half), random), ...unitsOf(pages.slice(half), random)]
 }
 
 describe('WornDisk', () => {
@@ -186,6 +198,33 @@ describe('WornDisk', () => {
         const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
         file.writeSync([CONTENT], 0)
         assert.deepEqual(await readAll(file), CONTENT)
+      }
+    }
+  })
+
+  it('reads what only the page cache has, between units that fail there', async () => {
+    const pages = Array.from({ length: 32 }, (_, page) => page)
+    for (let seed = 0; seed < 100; seed++) {
+      const random = new SeededRandom(seed)
+      const content = Buffer.alloc(pages.length * PAGE_BYTES)
+      for (const page of pages) content[page * PAGE_BYTES] = 1
+      const disk = new StaleDisk({ clock: new VirtualClock(0) })
+      const file = new WornDisk(disk, silentLog).openSync('/f', 'create')
+      file.writeSync([content], 0)
+      file.datasyncSync()
+      const failing = unitsOf(pages, random).filter(() => random.u32() % 3 > 0)
+      disk.failing = failing.flat()
+      disk.onDevice = Buffer.alloc(content.length)
+      for (const page of disk.failing) disk.onDevice[page * PAGE_BYTES] = 1
+      for (const unit of failing) {
+        const at = (unit[random.u32() % unit.length] ?? 0) * PAGE_BYTES
+        assert(disk.lose('/f', at))
+        content[at] = 0
+      }
+      // the later reads know lost pages
+      for (const readAll of [read, readSync, read]) {
+        const from = random.u32() % (content.length / 2)
+        assert((await readAll(file, from, content.length)).equals(content.subarray(from)), `seed ${seed}`)
       }
     }
   })

@@ -2,14 +2,9 @@ import { errnoOf } from '../../errors.ts'
 import { type File, PAGE_BYTES } from '../../host.ts'
 import { FailingUnit, pagesNear } from './cache-units.ts'
 import type { LostPages } from './lost-pages.ts'
+import { either, runBlocking, runPromised, type Waits } from './waits.ts'
 
 const ZEROS = Buffer.alloc(PAGE_BYTES)
-
-/** The part of a read that is on one page. */
-interface Part {
-  readonly target: Buffer
-  readonly position: number
-}
 
 /**
  * A file on a disk that may lose pages. Lost pages read as zeros, which readers treat like any
@@ -41,11 +36,7 @@ export class WornFile implements File {
         if (errnoOf(error) !== 'EIO' || !this.#mayWait()) throw error
       }
     }
-    const parts = this.#parts(target, position)
-    const unit = new FailingUnit()
-    let part = parts.next()
-    while (!part.done) part = parts.next(this.#readPartSync(part.value, unit))
-    return part.value
+    return runBlocking(this.#readPages(target, position, this.#mayWait))
   }
 
   async read(target: Buffer, position: number): Promise<number> {
@@ -56,11 +47,7 @@ export class WornFile implements File {
         if (errnoOf(error) !== 'EIO') throw error
       }
     }
-    const parts = this.#parts(target, position)
-    const unit = new FailingUnit()
-    let part = parts.next()
-    while (!part.done) part = parts.next(await this.#readPart(part.value, unit))
-    return part.value
+    return runPromised(this.#readPages(target, position, () => true))
   }
 
   writeSync(buffers: readonly Buffer[], position: number): number {
@@ -68,7 +55,7 @@ export class WornFile implements File {
     try {
       written = this.#file.writeSync(buffers, position)
     } catch (error) {
-      this.#renewCausesSync(error, edgesOf(position, endOf(buffers, position)))
+      runBlocking(this.#renewCauses(error, edgesOf(position, endOf(buffers, position))))
       written = this.#file.writeSync(buffers, position)
     }
     this.#lost.forget(this.#path, position, position + written)
@@ -80,7 +67,7 @@ export class WornFile implements File {
     try {
       written = await this.#file.write(buffers, position)
     } catch (error) {
-      await this.#renewCauses(error, edgesOf(position, endOf(buffers, position)))
+      await runPromised(this.#renewCauses(error, edgesOf(position, endOf(buffers, position))))
       written = await this.#file.write(buffers, position)
     }
     this.#lost.forget(this.#path, position, position + written)
@@ -100,7 +87,7 @@ export class WornFile implements File {
       this.#file.truncateSync(sizeBytes)
     } catch (error) {
       // the kernel fills the rest of the last page with zeros
-      this.#renewCausesSync(error, edgesOf(Math.min(sizeBytes, this.#file.sizeSync())))
+      runBlocking(this.#renewCauses(error, edgesOf(Math.min(sizeBytes, this.#file.sizeSync()))))
       this.#file.truncateSync(sizeBytes)
     }
     this.#lost.forget(this.#path, sizeBytes)
@@ -114,53 +101,37 @@ export class WornFile implements File {
     this.#file.closeSync()
   }
 
-  /**
-   * Splits a read into pages and yields those that are not known to be lost.
-   * @returns bytes read; fewer than requested only at the end of the file
-   */
-  *#parts(target: Buffer, position: number): Generator<Part, number, number> {
+  /** @returns bytes read; fewer than requested only at the end of the file */
+  *#readPages(target: Buffer, position: number, mayWait: () => boolean): Waits<number> {
+    const unit = new FailingUnit()
     for (let done = 0; done < target.length; ) {
       const at = position + done
       const part = target.subarray(done, done + PAGE_BYTES - (at % PAGE_BYTES))
-      const bytes = this.#lost.isKnown(this.#path, at)
-        ? this.#zeros(part, at)
-        : yield { target: part, position: at }
+      const bytes = yield* this.#readPart(part, at, unit, mayWait)
       done += bytes
       if (bytes < part.length) return done
     }
     return target.length
   }
 
-  #readPartSync({ target, position }: Part, unit: FailingUnit): number {
+  /** Reads within one page. */
+  *#readPart(target: Buffer, position: number, unit: FailingUnit, mayWait: () => boolean): Waits<number> {
     const page = pageOf(position)
-    let onDevice = unit.isFailing ? this.#file.readPageSync?.(page) : undefined
-    if (onDevice && unit.isCurrent(page, onDevice)) return onDevice.subarray(position - page).copy(target)
-    try {
-      const bytes = this.#file.readSync(target, position)
-      unit.noteSuccess()
-      return bytes
-    } catch (error) {
-      if (errnoOf(error) !== 'EIO' || !this.#mayWait()) throw error
-      onDevice ??= this.#file.readPageSync?.(page)
-      unit.noteFailure(page, onDevice !== undefined)
-      if (!onDevice && !this.#lost.isLostSync(this.#path, position)) throw error
-      return onDevice?.subarray(position - page).copy(target) ?? this.#zeros(target, position)
+    if (this.#lost.isKnown(this.#path, page)) {
+      unit.noteLost(page)
+      return this.#zeros(target, position)
     }
-  }
-
-  async #readPart({ target, position }: Part, unit: FailingUnit): Promise<number> {
-    const page = pageOf(position)
-    let onDevice = unit.isFailing ? await this.#file.readPage?.(page) : undefined
+    let onDevice = unit.isFailing ? yield* this.#readDevice(page) : undefined
     if (onDevice && unit.isCurrent(page, onDevice)) return onDevice.subarray(position - page).copy(target)
     try {
-      const bytes = await this.#file.read(target, position)
+      const bytes = yield* this.#readCache(target, position)
       unit.noteSuccess()
       return bytes
     } catch (error) {
-      if (errnoOf(error) !== 'EIO') throw error
-      onDevice ??= await this.#file.readPage?.(page)
+      if (errnoOf(error) !== 'EIO' || !mayWait()) throw error
+      onDevice ??= yield* this.#readDevice(page)
       unit.noteFailure(page, onDevice !== undefined)
-      if (!onDevice && !(await this.#lost.isLost(this.#path, position))) throw error
+      if (!onDevice && !(yield* this.#isLost(page))) throw error
       return onDevice?.subarray(position - page).copy(target) ?? this.#zeros(target, position)
     }
   }
@@ -172,48 +143,54 @@ export class WornFile implements File {
   }
 
   /** Renews the lost pages that can have failed a change of these edges. Throws the error if there are none. */
-  #renewCausesSync(error: unknown, edges: readonly number[]): void {
-    if (errnoOf(error) !== 'EIO') throw error
-    const lost = edges
-      .flatMap((edge) => this.#suspectsSync(edge))
-      .filter((page) => this.#lost.isLostSync(this.#path, page))
-    if (lost.length === 0) throw error
-    this.#renew(lost)
-  }
-
-  async #renewCauses(error: unknown, edges: readonly number[]): Promise<void> {
+  *#renewCauses(error: unknown, edges: readonly number[]): Waits<void> {
     if (errnoOf(error) !== 'EIO') throw error
     const lost: number[] = []
     for (const edge of edges)
-      for (const page of await this.#suspects(edge))
-        if (await this.#lost.isLost(this.#path, page)) lost.push(page)
+      for (const page of yield* this.#suspects(edge)) if (yield* this.#isLost(page)) lost.push(page)
     if (lost.length === 0) throw error
     this.#renew(lost)
   }
 
   /** If the device has the edge itself, the cause is in its unit. A page that only the cache has must be kept. */
-  #suspectsSync(edge: number): number[] {
-    if (!this.#file.readPageSync?.(edge)) return [edge]
-    return pagesNear(edge).filter((page) => !this.#file.readPageSync?.(page) && !this.#isCached(page))
-  }
-
-  async #suspects(edge: number): Promise<number[]> {
-    if (!(await this.#file.readPage?.(edge))) return [edge]
+  *#suspects(edge: number): Waits<number[]> {
+    if (!(yield* this.#readDevice(edge))) return [edge]
     const pages: number[] = []
     for (const page of pagesNear(edge))
-      if (!(await this.#file.readPage?.(page)) && !this.#isCached(page)) pages.push(page)
+      if (!(yield* this.#readDevice(page)) && !(yield* this.#isCached(page))) pages.push(page)
     return pages
   }
 
-  #isCached(page: number): boolean {
+  *#isCached(page: number): Waits<boolean> {
     if (this.#lost.isKnown(this.#path, page)) return false
     try {
-      this.#file.readSync(Buffer.alloc(1), page)
+      yield* this.#readCache(Buffer.alloc(1), page)
       return true
     } catch (error) {
       if (errnoOf(error) !== 'EIO') throw error
       return false
     }
+  }
+
+  #readCache(target: Buffer, position: number): Waits<number> {
+    return either(
+      () => this.#file.readSync(target, position),
+      () => this.#file.read(target, position),
+    )
+  }
+
+  #readDevice(page: number): Waits<Buffer | undefined> {
+    return either(
+      () => this.#file.readPageSync?.(page),
+      () => this.#file.readPage?.(page),
+    )
+  }
+
+  #isLost(page: number): Waits<boolean> {
+    return either(
+      () => this.#lost.isLostSync(this.#path, page),
+      () => this.#lost.isLost(this.#path, page),
+    )
   }
 
   /**
