@@ -45,7 +45,7 @@ export class BlockCheck implements ReadCheck {
   onDamaged: (range: Span) => void = () => undefined
   /** Called if the unused rest of a file should have zeros here. Readers get zeros. */
   onDirtyPadding: (range: Span) => void = () => undefined
-  /** Records that count as damaged because of a `SummedRange`. */
+  /** Records that count as damaged because of a `SummedRange`, or of the place that they claim. */
   readonly suspects = new RangeSet()
   readonly #raw: LogBytes
   readonly #table: SumTable

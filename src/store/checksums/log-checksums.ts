@@ -181,6 +181,11 @@ export class LogChecksums implements WrittenBytes {
     for (const part of this.#partsOf(from, blocksEnd)) this.#fill(part)
   }
 
+  /** See `BlockCheck.isProven`. */
+  isProven(span: Span): boolean {
+    return this.#check.isProven(span)
+  }
+
   /** See `BlockCheck.judge`. */
   judge(bytes: Buffer, offset: number): Verdict {
     return this.#check.judge(bytes, offset)

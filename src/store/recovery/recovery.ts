@@ -84,6 +84,8 @@ export interface RecoveryParts {
   readonly committedEnd?: number | undefined
   /** Offsets of records that claim the place of another one. */
   readonly misplaced: ReadonlySet<number>
+  /** Called for a whole record that claims a place which it cannot have. */
+  readonly onStray: (stray: LogGap) => void
   /** Called by a rebuild with all damaged parts of the log. */
   readonly settle: (places: readonly DamagedPlace[]) => void
   /** Folder for copies of data that is cut off. */
@@ -238,6 +240,7 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
     parts.logger.warn({ reason: error.message }, 'queues lack entries; rebuilding them from the whole log')
     return undefined
   }
+  for (const stray of strays) parts.onStray(stray)
   walk.end = Math.min(walk.end, limit)
   const isAtLimit = walk.end === limit
   return { from, walk, isAtLimit, redo, gaps: [...gaps, ...strays], strayCount: strays.length }

@@ -7,6 +7,7 @@ import type { LogChecksums } from '../checksums/log-checksums.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { CUT_FOLDER } from '../commit-log/cut-tail.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
+import type { LogGap } from '../commit-log/log-gap.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -105,6 +106,7 @@ export class StoreStart {
       isRebuild: settings.isRebuild ?? false,
       committedEnd: settings.committedEnd,
       misplaced: settings.misplaced ?? NONE_MISPLACED,
+      onStray: (stray) => this.#awaitRepair(stray),
       settle: (places) => {
         if (places.length > 0) SETTLED_DAMAGE_FILE.in(disk, rootDir).replaceSync(places)
       },
@@ -127,6 +129,14 @@ export class StoreStart {
     yield* restoreSealedEnds(this.#parts)
     if (mayBeTorn) this.#renewBootMark()
     return report
+  }
+
+  /** A power loss can take the newest checksums. A damaged head must not get new ones while a replica has the right one. */
+  #awaitRepair({ from, end }: LogGap): void {
+    const { checksums, damage } = this.#parts
+    if (!damage.hasReplicas() || checksums.isProven({ from, end })) return
+    checksums.suspects.add({ from, end })
+    damage.add({ from, end })
   }
 
   /** Keeps the ends of RocketMQ's batch queues whose records have all expired. */
