@@ -90,6 +90,7 @@ export class KafkaSchedule {
       hosts,
       ...{ partitionCounts: TOPICS, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS, groupId: 'copiers' },
       mayRetire: () => servers.mayRetire,
+      hasLost: () => servers.hasLost,
       ledger: new KafkaLedger(),
       isSending: true,
       isCalm: false,
@@ -108,7 +109,7 @@ export class KafkaSchedule {
     this.#clients = [
       ...['own', 'shared', 'shared'].map((id) => transacting(stage, id, onCommit)),
       ...[copying(stage, 'worker-1'), copying(stage, 'worker-2')],
-      ...[sendingIdempotently(stage, () => servers.hasLost), observing(stage), consumingAsRocketmq(stage)],
+      ...[sendingIdempotently(stage), observing(stage), consumingAsRocketmq(stage)],
       following(stage),
     ].map((program, index) => new ClientMachine(world, `10.0.1.${index + 1}`, { namesrv, program }))
     const broker = (): string => `${servers.leading?.address ?? hosts()[0]}:10911`

@@ -21,6 +21,8 @@ export interface KafkaStage extends Notes {
   readonly hosts: () => readonly string[]
   /** See `Servers`. */
   readonly mayRetire: () => boolean
+  /** See `Servers`. */
+  readonly hasLost: () => boolean
   isSending: boolean
   /** Whether all faults have ended. */
   isCalm: boolean

@@ -16,6 +16,11 @@ const FAILURES: ReadonlySet<number | undefined> = new Set([
   ...[ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION],
 ])
 
+/** Whether a producer is told that its previous batch is gone, after a fault that the settings allow to take it. */
+function showsLoss({ hasLost }: KafkaStage, code: number | undefined): boolean {
+  return code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && hasLost()
+}
+
 /** A transactional producer, with the checks of its responses. */
 export class Session {
   readonly producer: TestProducer
@@ -63,7 +68,7 @@ export class Session {
     assert(!isZombie || code !== NONE, `I20: a fenced producer of ${id} has succeeded`)
     if (code === NONE) return true
     log.info({ id, code }, 'REFUSED')
-    assert(FAILURES.has(code), `a transaction of ${id} got error ${code}`)
+    assert(FAILURES.has(code) || showsLoss(this.#stage, code), `a transaction of ${id} got error ${code}`)
     assert(
       code !== ErrorCode.UNKNOWN_PRODUCER_ID || this.#stage.mayRetire(),
       `I29: the producer of ${id} is retired`,
@@ -74,7 +79,7 @@ export class Session {
 }
 
 /** Sends batches without transactions. */
-export function sendingIdempotently(stage: KafkaStage, hasLost: () => boolean): Program {
+export function sendingIdempotently(stage: KafkaStage): Program {
   return watched(stage, async (machine) => {
     const link = new KafkaLink(stage, machine)
     const producer = new TestProducer(link.ask, '')
@@ -88,7 +93,7 @@ export function sendingIdempotently(stage: KafkaStage, hasLost: () => boolean): 
       const code = await producer.send('in', partition, values)
       stage.log.info({ values, code, partition, offset: producer.baseOffset }, 'SENT')
       stage.trail.count(producer.baseOffset)
-      if (code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && hasLost()) return
+      if (showsLoss(stage, code)) return
       assert.equal(code, NONE, `I18: the result of ${values}`)
       stage.ledger.acknowledged(values, partition, producer.baseOffset)
       stage.tally.add('idempotent batch')

@@ -67,6 +67,7 @@ export class SpreadSchedule {
       transactionTimeoutMs: anyOf(random, [2000, 2000, 6000]),
       hosts: () => site.machines.map(({ address }) => address),
       mayRetire: () => this.#faults.mayRetire,
+      hasLost: () => this.#faults.lostAt > 0,
       onIdle: (client) => this.#stage.isCalm && this.#senders.delete(client),
       onCall: (call, moment, host) => onStep({ name: `${call} ${moment}`, host }),
     }
@@ -111,7 +112,7 @@ export class SpreadSchedule {
     })
     for (let left = isOneOf(3) ? 2 : 1; left > 0; left--) this.#producers.push(this.#add(producer))
     const hasWorkers = isOneOf(3) || this.#aims.some(({ step }) => step.needs === 'offsets')
-    if (hasWorkers) this.#add(sendingIdempotently(stage, () => this.#faults.lostAt > 0))
+    if (hasWorkers) this.#add(sendingIdempotently(stage))
     if (isOneOf(3)) this.#add(sinking(stage, idOf('sink')))
     for (const client of this.#clients) this.#senders.add(client)
     if (hasWorkers) this.#add(copying(stage, idOf('worker')))
