@@ -161,9 +161,6 @@ export class ClusterSchedule {
         onStart: (aheadMs) => {
           if (isMaster()) this.#stage.ledger.brokerStarts(aheadMs, this.#clock.monoMs())
         },
-        onServing: () => {
-          if (isMaster()) this.#stage.histories.brokerServes()
-        },
       })
     }
     this.#broker = this.#brokerAt(BROKER, hasSlave ? { ...pairFlags, ...masterFlags } : {})
@@ -171,7 +168,7 @@ export class ClusterSchedule {
     const { tally, trail } = notes
     this.#stage = {
       ledger: new ClusterLedger(),
-      histories: new Histories(this.#clock),
+      histories: new Histories(this.#clock, () => this.#broker.system?.broker),
       clock: this.#clock,
       log: this.#log,
       tally,
@@ -233,6 +230,7 @@ export class ClusterSchedule {
       this.#notes.trail.count(this.#broker.disk.opCount)
       if (this.#slave?.disk.hasCrashed) this.#slave.crash('kill')
       if (this.#broker.disk.hasCrashed) this.#crash(below(this.#random, 2) === 0 ? 'kill' : this.#powerLoss())
+      this.#stage.histories.watchBroker()
       this.#checkCommitted()
       if (this.#stage.failure !== undefined) throw this.#stage.failure
     }
@@ -280,9 +278,7 @@ export class ClusterSchedule {
         disk.crashAt(disk.opCount + below(this.#random, 60), below(this.#random, 3) / 2)
         break
       case 'restart':
-        if (!isUp) break
-        this.#stage.histories.brokerEnds()
-        this.#restart(this.#broker)
+        if (isUp) this.#restart(this.#broker)
         break
       case 'pause': {
         const { process } = this.#broker
@@ -339,9 +335,7 @@ export class ClusterSchedule {
   #damagePair(event: PairEvent, slave: ServerMachine): boolean {
     if (event === 'decayedLogs') return this.#damage.decay([this.#broker, slave], LOG_FOLDER)
     const machine = below(this.#random, 2) === 0 ? this.#broker : slave
-    const isHit = this.#damage.strike(machine, below(this.#random, 2) === 0 ? LOG_FOLDER : undefined)
-    if (isHit && machine !== slave) this.#stage.histories.brokerEnds()
-    return isHit
+    return this.#damage.strike(machine, below(this.#random, 2) === 0 ? LOG_FOLDER : undefined)
   }
 
   /** Interrupts the path from the broker to an address, or both directions. */
@@ -365,7 +359,6 @@ export class ClusterSchedule {
     if (!isLate && (next.system?.broker?.store.log.end ?? 0) < readableEnd) return
     this.#hasChanged = true
     this.#endFaults()
-    this.#stage.histories.brokerEnds()
     this.#stage.ledger.masterChanged()
     old.retire()
     this.#broker = next
@@ -408,7 +401,6 @@ export class ClusterSchedule {
     this.#notes.trail.note(how)
     this.#log.info({ how, isSync: this.#isSync }, 'CRASH')
     if (how !== 'kill') this.#stage.ledger.powerLost()
-    this.#stage.histories.brokerEnds()
     this.#broker.crash(how)
   }
 

@@ -16,11 +16,14 @@ export class Histories {
   readonly #registers = new Map<string, Set<Open<RegisterOperation>>>()
   readonly #locks = new Map<string, Set<Open<LockOperation>>>()
   #count = 0
-  /** Time at which the broker ended, if it has not started again. */
-  #ended: { readonly at: number; readonly atMs: number } | undefined
+  readonly #broker: () => object | undefined
+  /** The broker that served at the last look. */
+  #seen: { readonly broker: object; readonly at: number; readonly atMs: number } | undefined
 
-  constructor(clock: Pick<Clock, 'monoMs'>) {
+  /** @param broker returns the broker if it is ready. Each start has another one, also within a process. */
+  constructor(clock: Pick<Clock, 'monoMs'>, broker: () => object | undefined) {
     this.#clock = clock
+    this.#broker = broker
   }
 
   /** Returns a unique number. */
@@ -78,24 +81,20 @@ export class Histories {
     else history.add(operation)
   }
 
-  /** Called when the broker crashes or begins to stop. Its locks end then. */
-  brokerEnds(): void {
-    this.#ended ??= { at: this.#count++, atMs: this.#clock.monoMs() }
-  }
-
-  brokerServes(): void {
-    if (!this.#ended) return
-    const { at, atMs } = this.#ended
-    const returned = { returnedAt: this.#count++, returnedMs: this.#clock.monoMs() }
+  /** Called often. Notes a restart since the last call, which has ended all locks. */
+  watchBroker(): void {
+    const [before, broker] = [this.#seen, this.#broker()]
+    if (!broker) return
+    // between the numbers of two requests
+    const [at, atMs] = [this.#count - 0.5, this.#clock.monoMs()]
+    this.#seen = { broker, at, atMs }
+    if (!before || before.broker === broker) return
     for (const history of this.#locks.values())
       history.add({
         input: { kind: 'restart', client: '' },
         output: true,
-        calledAt: at,
-        calledMs: atMs,
-        ...returned,
+        ...{ calledAt: before.at, calledMs: before.atMs, returnedAt: this.#count++, returnedMs: atMs },
       })
-    this.#ended = undefined
   }
 
   /**

@@ -368,7 +368,14 @@ export class RaftSchedule {
 
 function stageIn({ clock, log }: World, { tally, trail }: Notes): Stage {
   return {
-    ...{ ledger: new ClusterLedger(), histories: new Histories(clock), clock, log, tally, trail },
+    ...{
+      ledger: new ClusterLedger(),
+      histories: new Histories(clock, () => undefined),
+      clock,
+      log,
+      tally,
+      trail,
+    },
     ...{ isSending: true, isOperating: false, isCalm: false, isDiskFull: false },
     ...{ hasUnknownAttempts: true, failure: undefined },
   }
