@@ -8,11 +8,9 @@ import { CQ_ENTRY_BYTES, endOf, fillerEntries, type QueueEntry } from '../consum
  * @throws the disk's error
  */
 export function restoreEntry(queues: ConsumeQueueTable, queue: ConsumeQueue, entry: QueueEntry): boolean {
-  const { bytes, count, physicalOffset, queueOffset, tagsCode } = entry
+  const { bytes, count, physicalOffset, queueOffset } = entry
   const known = queue.logEntry(queueOffset)
-  const isPlaced = known?.physicalOffset === physicalOffset && known.bytes === bytes && known.count === count
-  // the entry for a damaged part can have the right place, but has no tag
-  if (isPlaced && known.tagsCode === tagsCode) return false
+  if (known?.physicalOffset === physicalOffset && known.bytes === bytes && known.count === count) return false
   const { files, maxOffset, tail } = queue
   if (endOf(entry) > maxOffset || (files.isEmpty && queueOffset < tail.from)) {
     // a queue that is only in memory begins again

@@ -68,6 +68,8 @@ class CoarseDisk extends FaultyDisk {
   /** A unit that is in the cache, whatever the device has lost. */
   cached: { at: number; bytes: Buffer } | undefined
   cachedReadCount = 0
+  /** Positions of the writes that the page cache has accepted. */
+  readonly writes: number[] = []
 
   override openSync(path: string, mode: OpenMode): File {
     const [file, device] = [super.openSync(path, mode), super.openSync(path, 'read')]
@@ -86,7 +88,9 @@ class CoarseDisk extends FaultyDisk {
     file.read = async (target, position) => file.readSync(target, position)
     const [writeSync, truncateSync] = [file.writeSync.bind(file), file.truncateSync.bind(file)]
     file.writeSync = (buffers, position) => {
-      if (position % PAGE_BYTES !== 0) readUnit(position)
+      const end = buffers.reduce((sum, { length }) => sum + length, position)
+      for (const edge of [position, end]) if (edge % PAGE_BYTES !== 0) readUnit(edge)
+      this.writes.push(position)
       return writeSync(buffers, position)
     }
     file.write = async (buffers, position) => file.writeSync(buffers, position)
@@ -179,6 +183,18 @@ describe('WornDisk', () => {
       await file[method]([CONTENT.subarray(at, at + 10)], at)
       assert.deepEqual(readSync(file), without(2))
       assert(disk.isLostSync('/f', 0), 'the page was overwritten')
+    }
+  })
+
+  it('keeps a lost page that the page cache still has when a write to it fails at its other end', async () => {
+    for (const method of ['writeSync', 'write'] as const) {
+      const { disk, file } = coarse(CONTENT, 1, 3)
+      disk.unitBytes = 2 * PAGE_BYTES
+      disk.cached = { at: 0, bytes: CONTENT.subarray(0, disk.unitBytes) }
+      const at = 2 * PAGE_BYTES - 5
+      // the disk behind this page cache refuses a part of a lost page
+      await assert.rejects(async () => file[method]([CONTENT.subarray(at, at + 10)], at), { code: 'EIO' })
+      assert.deepEqual(disk.writes, [0, 3 * PAGE_BYTES, at])
     }
   })
 

@@ -154,7 +154,7 @@ export class WornFile implements File {
 
   /** If the device has the edge itself, the cause is in its unit. A page that only the cache has must be kept. */
   *#suspects(edge: number): Waits<number[]> {
-    if (!(yield* this.#readDevice(edge))) return [edge]
+    if (!(yield* this.#readDevice(edge))) return (yield* this.#isCached(edge)) ? [] : [edge]
     const pages: number[] = []
     for (const page of pagesNear(edge))
       if (!(yield* this.#readDevice(page)) && !(yield* this.#isCached(page))) pages.push(page)
