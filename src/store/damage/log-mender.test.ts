@@ -4,8 +4,18 @@ import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { writeAll } from '../files/file-sequence.ts'
+import { RangeSet } from '../files/range-set.ts'
 import { silentLog, TEST_START_MS, TestStore, testSettings } from '../test-kit/test-store.ts'
+import type { Excerpt } from './log-excerpts.ts'
+
+interface Flip {
+  readonly number: number
+  /** Position in the record. */
+  readonly at: number
+  readonly bit: number
+}
 
 const COUNT = 12
 const TOPIC = 'orders'
@@ -20,57 +30,103 @@ function replicaOn(disk: FaultyDisk, clock: VirtualClock): TestStore {
   return test
 }
 
-/** A store with messages, and a copy of it that has lost its checksums and then a bit of one record. */
-async function pair(index: number, placeIn: (record: Buffer) => number) {
-  const clock = new VirtualClock(TEST_START_MS)
-  const disk = new FaultyDisk({ clock })
-  const source = replicaOn(disk, clock)
-  for (let number = 0; number < COUNT; number++)
-    await source.send({ topic: TOPIC, body: `m${number}`, properties: { TAGS: 'paid' } })
-  await clock.advance(1000)
-  const queue = source.store.queues.existing(TOPIC, 0) ?? assert.fail()
-  const record = source.store.recordOf(queue, index) ?? assert.fail()
-  const at = placeIn(record)
+/** A copy of a disk that has lost its checksums, and has a flipped bit in its log. */
+function flipped(disk: FaultyDisk, at: number, bit: number): FaultyDisk {
   const image = disk.copy()
   const sums = '/store/ternmq/checksums'
   for (const name of image.statSync(sums) ? image.listSync(sums) : []) image.unlinkSync(`${sums}/${name}`)
   const file = image.openSync(`/store/commitlog/${'0'.repeat(20)}`, 'write')
-  writeAll(file, Buffer.of(record.readUInt8(at) ^ 4), (queue.logEntry(index)?.physicalOffset ?? 0) + at)
+  const byte = Buffer.alloc(1)
+  file.readSync(byte, at)
+  writeAll(file, Buffer.of(byte.readUInt8() ^ bit), at)
   file.closeSync()
-  return { clock, source, copy: replicaOn(image, clock) }
+  return image
 }
 
-async function repair({ store: { damage, mender } }: TestStore, source: TestStore): Promise<void> {
+/** A store with messages in two queues, in turns, and a function that opens a damaged copy of it. */
+async function filled() {
+  const clock = new VirtualClock(TEST_START_MS)
+  const disk = new FaultyDisk({ clock })
+  const source = replicaOn(disk, clock)
+  const starts: number[] = []
+  for (let number = 0; number < COUNT; number++) {
+    starts.push(source.store.log.end)
+    await source.send({ topic: TOPIC, queueId: number % 2, body: `m${number}`, properties: { TAGS: 'paid' } })
+  }
+  await clock.advance(1000)
+  const damaged = ({ number, at, bit }: Flip): TestStore =>
+    replicaOn(flipped(disk, (starts[number] ?? assert.fail()) + at, bit), clock)
+  return { clock, source, damaged }
+}
+
+/** @param peer returns what another replica has in a range */
+async function repair(
+  { store: { damage, mender } }: TestStore,
+  peer: (own: Excerpt) => Excerpt,
+): Promise<void> {
   for (const core of damage.ranges.flatMap((range) => [...mender.coresOf(range)])) {
     const patch = (await mender.begin(core)) ?? assert.fail()
-    assert(patch.take(source.store.excerpts.examine(patch.excerpt)))
+    assert(patch.take(peer(patch.excerpt)))
     await mender.finish(patch)
   }
 }
 
-function entriesOf({ store }: TestStore): unknown[] {
-  const queue = store.queues.existing(TOPIC, 0) ?? assert.fail()
-  return Array.from({ length: queue.maxOffset }, (_, offset) => queue.logEntry(offset))
+/** What a consumer with a filter for the tag gets from each queue. */
+async function consumed(test: TestStore): Promise<string[][]> {
+  const filter = { mayMatch: (tagsCode: number) => tagsCode === javaHashCode('paid') }
+  const bodies = async (queueId: number) =>
+    (await test.records(TOPIC, queueId, 0, filter)).map(({ body }) => body)
+  return [await bodies(0), await bodies(1)]
 }
 
 describe('a replica whose newest checksums are lost', () => {
-  const places: Record<string, (record: Buffer) => number> = {
-    length: () => 3,
-    'magic number': () => 5,
-    'queue id': () => 15,
-    'queue offset': () => 26,
-    topic: (record) => record.indexOf(TOPIC),
-    body: (record) => record.indexOf('m5'),
+  const flips: Record<string, Flip> = {
+    length: { number: 5, at: 3, bit: 4 },
+    'magic number': { number: 5, at: 5, bit: 4 },
+    'queue id': { number: 5, at: 15, bit: 4 },
+    'queue id that takes the place of a later one': { number: 4, at: 15, bit: 1 },
+    'queue id that takes the place of an earlier one': { number: 5, at: 15, bit: 1 },
+    'queue id that takes the last place of another queue': { number: 10, at: 15, bit: 1 },
+    'queue id that claims the last place of another queue': { number: 11, at: 15, bit: 1 },
+    'queue offset': { number: 5, at: 26, bit: 4 },
+    body: { number: 5, at: 88, bit: 4 },
+    topic: { number: 5, at: 91, bit: 4 },
   }
-  for (const [name, placeIn] of Object.entries(places))
-    it(`gets a record with a damaged ${name} from another one, with its tag`, async () => {
-      const { clock, copy, source } = await pair(5, placeIn)
+  for (const [name, flip] of Object.entries(flips))
+    it(`repairs a record with a damaged ${name}`, async () => {
+      const { clock, damaged, source } = await filled()
+      const copy = damaged(flip)
       assert(copy.store.damage.holdsMaster)
-      await clock.advanceUntilSettled(repair(copy, source), 10_000)
+      await clock.advanceUntilSettled(
+        repair(copy, (own) => source.store.excerpts.examine(own)),
+        10_000,
+      )
       assert(copy.store.damage.isNone)
-      assert.deepEqual(await copy.bodies(TOPIC), await source.bodies(TOPIC))
-      assert.deepEqual(entriesOf(copy), entriesOf(source))
+      const expected = await consumed(source)
+      assert.equal(expected.flat().length, COUNT)
+      assert.deepEqual(await consumed(copy), expected)
       const [own, other] = [copy, source].map(({ store }) => store.checksums.digest(0, source.store.log.end))
       assert.equal(await own, await other)
+    })
+
+  const shared: Record<string, Flip> = {
+    'that of an intact message': { number: 6, at: 27, bit: 2 },
+    'far ahead': { number: 6, at: 22, bit: 1 },
+  }
+  for (const [name, flip] of Object.entries(shared))
+    it(`skips a record whose offset is ${name} on all replicas`, async () => {
+      const { clock, damaged } = await filled()
+      const copy = damaged(flip)
+      assert(copy.store.damage.holdsMaster)
+      await clock.advanceUntilSettled(
+        repair(copy, (own) => ({ ...own, bad: new RangeSet() })),
+        10_000,
+      )
+      assert(copy.store.damage.isNone)
+      assert.equal(copy.store.queues.existing(TOPIC, 0)?.maxOffset, COUNT / 2)
+      assert.deepEqual(
+        (await copy.bodies(TOPIC)).filter((body) => body !== 'm6'),
+        ['m0', 'm2', 'm4', 'm8', 'm10'],
+      )
     })
 })

@@ -17,7 +17,7 @@ import { CHECKED_BYTES } from '../files/read-check.ts'
 import type { DamagedRecords } from '../read/damaged-records.ts'
 import { bytesIn, hasEmptyBlock, type LogExcerpts } from './log-excerpts.ts'
 import { LogPatch } from './log-patch.ts'
-import { restoreEntry } from './restore-entry.ts'
+import { isMisplaced, restoreEntry } from './restore-entry.ts'
 
 /** Maximum part of the log that is repaired at once. */
 const PATCH_BYTES = 128 * CHECKED_BYTES
@@ -162,7 +162,9 @@ export class LogMender {
       const { physicalOffset, storeTimestampMs } = walk.record
       const isDeleted = physicalOffset < (deletions.all.get(walk.record.topic) ?? 0)
       const { queue, tagsCode } = redispatch.copied(walk.record, isDeleted)
-      if (queue && restoreEntry(queues, queue, entryFor(walk.record, tagsCode))) this.#hasNewEntries = true
+      const entry = entryFor(walk.record, tagsCode)
+      if (queue && !isMisplaced(files, queues, queue, entry) && restoreEntry(queues, queue, entry))
+        this.#hasNewEntries = true
       pipeline.confirmedMs = Math.max(pipeline.confirmedMs, storeTimestampMs)
       if (walk.end === pipeline.confirmedEnd) pipeline.confirmedRecordAt = physicalOffset
     }

@@ -1,3 +1,5 @@
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { type LogBytes, wholeBytesAt } from '../commit-log/whole-records.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { CQ_ENTRY_BYTES, endOf, fillerEntries, type QueueEntry } from '../consume-queue/queue-entry.ts'
@@ -28,4 +30,27 @@ export function restoreEntry(queues: ConsumeQueueTable, queue: ConsumeQueue, ent
   }
   queues.markDirty(queue)
   return true
+}
+
+/** Whether the queue contradicts the place that a record claims. All replicas can have the same damaged header. */
+export function isMisplaced(
+  files: LogBytes,
+  queues: ConsumeQueueTable,
+  queue: ConsumeQueue,
+  { physicalOffset, queueOffset }: QueueEntry,
+): boolean {
+  const { lastRecordAt, maxOffset } = queue
+  // the log has no room for the missing messages
+  if (queueOffset > maxOffset)
+    return (
+      lastRecordAt >= 0 && queueOffset - maxOffset > (physicalOffset - lastRecordAt) / queues.offsetBytesMin
+    )
+  const at = queue.logEntry(queueOffset)?.physicalOffset ?? physicalOffset
+  const size = at === physicalOffset || !files.has(at) ? 0 : wholeBytesAt(files, at)
+  if (size === 0) return false
+  const [bytes, holder] = [Buffer.alloc(size), new RecordScan()]
+  holder.read(bytes, 0, files.readSync(bytes, at), at)
+  return (
+    holder.topic === queue.topic && holder.queueId === queue.queueId && holder.queueOffset === queueOffset
+  )
 }

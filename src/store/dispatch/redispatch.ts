@@ -154,7 +154,10 @@ export class Redispatch {
       other.physicalOffset !== physicalOffset &&
       !isIn(gaps, other)
     )
-      this.#strays.add({ queue, storeTimestampMs, ...other })
+      this.#strays.add(
+        { queue, storeTimestampMs, ...other },
+        { queueOffset, physicalOffset, bytes, tagsCode, count },
+      )
     queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode, count)
     queue.lastStoreTimestampMs = storeTimestampMs
     this.#queues.markDirty(queue)
@@ -175,7 +178,9 @@ export class Redispatch {
       const isLast = [record, entry].some((each) => each && endOf(each) === end)
       // a topic that was deleted and created again begins at 0; a damaged record is replaced
       const isFree = isThere || queueOffset === 0 || (isLast && isIn(rules.gaps, entry))
-      if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record)
+      const rival =
+        entry && endOf(entry) === end && entry.physicalOffset >= this.#firstRecordAt ? entry : undefined
+      if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record, rival)
       else this.#append(queue, record, record.tagsCode, rules)
     }
   }
@@ -225,6 +230,11 @@ export class Redispatch {
     if (gaps.length > 0)
       for (const queue of this.#queues.open()) if (queue.keepDamaged(gaps)) this.#queues.markDirty(queue)
     return strays
+  }
+
+  /** See `Strays.disputed`. Complete after `finish`. */
+  get disputed(): Range[] {
+    return this.#strays.disputed
   }
 
   /**

@@ -3,6 +3,7 @@ import { pushAll } from '../../base/lists.ts'
 import type { LogGap } from '../commit-log/log-gap.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { endOf, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import type { Range } from '../files/range-set.ts'
 
 /** A record of the log, and the place that it claims. */
 export interface Placed extends QueueEntry {
@@ -38,6 +39,7 @@ export class Strays {
   /** Records whose successor has not been read yet. */
   readonly #waiting = new Map<ConsumeQueue, Placed>()
   readonly #found: Placed[] = []
+  readonly #rivals: QueueEntry[] = []
   readonly #holes: Hole[] = []
 
   /** Whether no record waits for its successor. */
@@ -81,8 +83,10 @@ export class Strays {
     return waiting !== undefined && endOf(waiting) === queueOffset
   }
 
-  add(stray: Placed): void {
+  /** @param rival the record that got the place, if nothing shows which of the two is damaged */
+  add(stray: Placed, rival?: QueueEntry): void {
     this.#found.push(stray)
+    if (rival) this.#rivals.push(rival)
   }
 
   noteHole(hole: Hole): void {
@@ -104,6 +108,14 @@ export class Strays {
 
   get found(): readonly Placed[] {
     return this.#found
+  }
+
+  /** The records whose headers may be damaged: the strays and their rivals. */
+  get disputed(): Range[] {
+    return [...this.#found, ...this.#rivals].map(({ bytes, physicalOffset }) => ({
+      from: physicalOffset,
+      end: physicalOffset + bytes,
+    }))
   }
 
   /**

@@ -13,6 +13,7 @@ import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { type MarkListener, QueueGap, Redispatch } from '../dispatch/redispatch.ts'
+import type { Range } from '../files/range-set.ts'
 import type { IndexService } from '../index/index-service.ts'
 import { checkDevice, makeDurable } from './make-durable.ts'
 import type { Positions } from './recovery-positions.ts'
@@ -84,8 +85,8 @@ export interface RecoveryParts {
   readonly committedEnd?: number | undefined
   /** Offsets of records that claim the place of another one. */
   readonly misplaced: ReadonlySet<number>
-  /** Called for a whole record that claims a place which it cannot have. */
-  readonly onStray: (stray: LogGap) => void
+  /** Called for a whole record whose place in a queue other records contradict. */
+  readonly onDisputed: (record: Range) => void
   /** Called by a rebuild with all damaged parts of the log. */
   readonly settle: (places: readonly DamagedPlace[]) => void
   /** Folder for copies of data that is cut off. */
@@ -240,7 +241,7 @@ function* dispatchFrom(parts: RecoveryParts, from: number, limit: number): Steps
     parts.logger.warn({ reason: error.message }, 'queues lack entries; rebuilding them from the whole log')
     return undefined
   }
-  for (const stray of strays) parts.onStray(stray)
+  for (const record of redo.disputed) parts.onDisputed(record)
   walk.end = Math.min(walk.end, limit)
   const isAtLimit = walk.end === limit
   return { from, walk, isAtLimit, redo, gaps: [...gaps, ...strays], strayCount: strays.length }

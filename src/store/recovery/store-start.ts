@@ -7,7 +7,6 @@ import type { LogChecksums } from '../checksums/log-checksums.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { CUT_FOLDER } from '../commit-log/cut-tail.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
-import type { LogGap } from '../commit-log/log-gap.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -18,6 +17,7 @@ import { adoptQueueFileSize } from '../consume-queue/queue-file-size.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import { type MarkListener, NONE_MISPLACED } from '../dispatch/redispatch.ts'
+import type { Range } from '../files/range-set.ts'
 import type { IndexService } from '../index/index-service.ts'
 import type { Segments } from '../segments/segments.ts'
 import type { StoreSettings } from '../store-settings.ts'
@@ -106,7 +106,7 @@ export class StoreStart {
       isRebuild: settings.isRebuild ?? false,
       committedEnd: settings.committedEnd,
       misplaced: settings.misplaced ?? NONE_MISPLACED,
-      onStray: (stray) => this.#awaitRepair(stray),
+      onDisputed: (record) => this.#awaitRepair(record),
       settle: (places) => {
         if (places.length > 0) SETTLED_DAMAGE_FILE.in(disk, rootDir).replaceSync(places)
       },
@@ -132,11 +132,11 @@ export class StoreStart {
   }
 
   /** A power loss can take the newest checksums. A damaged head must not get new ones while a replica has the right one. */
-  #awaitRepair({ from, end }: LogGap): void {
+  #awaitRepair(record: Range): void {
     const { checksums, damage } = this.#parts
-    if (!damage.hasReplicas() || checksums.isProven({ from, end })) return
-    checksums.suspects.add({ from, end })
-    damage.add({ from, end })
+    if (!damage.hasReplicas() || checksums.isProven(record)) return
+    checksums.suspects.add(record)
+    damage.add(record)
   }
 
   /** Keeps the ends of RocketMQ's batch queues whose records have all expired. */

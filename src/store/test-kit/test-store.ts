@@ -11,6 +11,7 @@ import { MessageDraft } from '../append/message-draft.ts'
 import type { AppendOutcome } from '../append/pending-appends.ts'
 import { DELAY_LEVELS_DEFAULT } from '../consume-queue/delay-levels.ts'
 import { MessageStore } from '../message-store.ts'
+import type { MessageFilter } from '../read/read-request.ts'
 import type { StoreSettings } from '../store-settings.ts'
 
 /** Start of virtual time in tests of the store. */
@@ -167,7 +168,7 @@ export class TestStore {
     return (await this.records(topic, queueId, from)).map(({ body }) => body)
   }
 
-  async records(topic: string, queueId = 0, from?: number): Promise<StoredMessage[]> {
+  async records(topic: string, queueId = 0, from?: number, filter?: MessageFilter): Promise<StoredMessage[]> {
     const found: StoredMessage[] = []
     const { reader, queues } = this.store
     const queue = queues.existing(topic, queueId)
@@ -178,7 +179,7 @@ export class TestStore {
         queueOffset: offset,
         countMax: 32,
         bytesMax: 1024 * 1024,
-        filter: undefined,
+        filter,
         isWhole: true,
       })
       if (status === 'loading') {
