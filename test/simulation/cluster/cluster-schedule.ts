@@ -230,7 +230,7 @@ export class ClusterSchedule {
       this.#notes.trail.count(this.#broker.disk.opCount)
       if (this.#slave?.disk.hasCrashed) this.#slave.crash('kill')
       if (this.#broker.disk.hasCrashed) this.#crash(below(this.#random, 2) === 0 ? 'kill' : this.#powerLoss())
-      this.#stage.histories.watchBroker()
+      this.#stage.histories.watchBroker(this.#stage.isCalm)
       this.#checkCommitted()
       if (this.#stage.failure !== undefined) throw this.#stage.failure
     }

@@ -81,14 +81,18 @@ export class Histories {
     else history.add(operation)
   }
 
-  /** Called often. Notes a restart since the last call, which has ended all locks. */
-  watchBroker(): void {
+  /**
+   * Called often. Notes a restart since the last call, which has ended all locks.
+   * @param isCalm whether all faults have long ended
+   */
+  watchBroker(isCalm: boolean): void {
     const [before, broker] = [this.#seen, this.#broker()]
     if (!broker) return
     // between the numbers of two requests
     const [at, atMs] = [this.#count - 0.5, this.#clock.monoMs()]
     this.#seen = { broker, at, atMs }
     if (!before || before.broker === broker) return
+    assert(!isCalm, 'I16: the broker has started again without a fault, and has lost its locks')
     for (const history of this.#locks.values())
       history.add({
         input: { kind: 'restart', client: '' },

@@ -28,6 +28,8 @@ export class Session {
   code: number | undefined
   readonly #stage: KafkaStage
   #init: Init | undefined
+  /** Whether the epoch began after all faults. */
+  #isCalm = false
 
   constructor(stage: KafkaStage, link: KafkaLink, id: string) {
     this.#stage = stage
@@ -48,6 +50,7 @@ export class Session {
       if (before >= 0) tally.add(producerId === before ? 'epoch renewed' : 'producer id renewed')
       ledger.gotId(producerId, id)
       this.#init = ledger.initialized(id, asked)
+      this.#isCalm = this.#stage.isCalm
       return
     }
     assert(code === ErrorCode.PRODUCER_FENCED && before >= 0, `InitProducerId of ${id} got error ${code}`)
@@ -68,7 +71,10 @@ export class Session {
     assert(!isZombie || code !== NONE, `I20: a fenced producer of ${id} has succeeded`)
     if (code === NONE) return true
     log.info({ id, code }, 'REFUSED')
-    assert(FAILURES.has(code) || showsLoss(this.#stage, code), `a transaction of ${id} got error ${code}`)
+    assert(
+      FAILURES.has(code) || (!this.#isCalm && showsLoss(this.#stage, code)),
+      `a transaction of ${id} got error ${code}`,
+    )
     assert(
       code !== ErrorCode.UNKNOWN_PRODUCER_ID || this.#stage.mayRetire(),
       `I29: the producer of ${id} is retired`,
