@@ -50,11 +50,15 @@ export class IndexScrub implements ScrubCheck {
       if (file.path < position) continue
       yield { bytes: SEEK_BYTES, position: file.path }
       try {
-        const damage =
-          (await this.#checkHeader(file)) ??
-          this.#checkStart(file, files[at - 1]) ??
-          (await this.#checkLastDead(file)) ??
-          (yield* this.#checkContent(file))
+        const before = files[at - 1]
+        const inHeader = await this.#checkHeader(file)
+        if (inHeader === undefined && this.#followsGap(file, before)) {
+          // the file before can be an older version, or zeroed
+          if (before && !before.isClosed) await index.rebuildFrom(before, 'the messages after it are missing')
+          else await index.rebuildFrom(file, 'the messages before it are missing')
+          continue
+        }
+        const damage = inHeader ?? (await this.#checkLastDead(file)) ?? (yield* this.#checkContent(file))
         if (damage !== undefined) await index.rebuildFrom(file, damage)
       } catch (error) {
         // the file has expired, or is being built again
@@ -75,17 +79,16 @@ export class IndexScrub implements ScrubCheck {
     return isRight ? undefined : 'its header does not match its entries'
   }
 
-  #checkStart(file: IndexFile, before: IndexFile | undefined): string | undefined {
+  #followsGap(file: IndexFile, before: IndexFile | undefined): boolean {
     const { log, redispatch } = this.#parts
     const indexedAt = before?.endOffset ?? -1
     const from = Math.max(indexedAt, log.minOffset)
     const walk = new LogWalk(log.files, from, undefined, BETWEEN_BYTES)
     while (walk.end < from + BETWEEN_BYTES || walk.recordCount < 2) {
       if (!walk.next() || walk.record.physicalOffset >= file.beginOffset) break
-      if (walk.record.physicalOffset > indexedAt && redispatch.keysOf(walk.record).count > 0)
-        return 'the messages before it are missing'
+      if (walk.record.physicalOffset > indexedAt && redispatch.keysOf(walk.record).count > 0) return true
     }
-    return undefined
+    return false
   }
 
   /** A flipped bit can move the first live entry before the log, and leave it in order. */
