@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Logger } from '#ternmq/base/host.ts'
+import type { TableCut } from '#ternmq/broker/tier/tier-state.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
 import { ROLE_FILE } from '#ternmq/server/config/stored-role.ts'
@@ -20,7 +21,7 @@ import { tablesOf, userOf } from './table-data.ts'
 
 /** The values of tables that the clients of a cell, or the time, change. All others must stay. */
 const CHANGING =
-  /^(delayOffset|transaction\w+|producerIds|queueHolders)\.json|^tierClaim\.json.*owners|^consumerOffset\.json.*@(resumed|popped|CID_)/
+  /^(delayOffset|transaction\w+|producerIds|queueHolders)\.json|^tierClaim\.json.*(owners|epoch|count)|^consumerOffset\.json.*@(resumed|popped|CID_)/
 
 /** A comparison of replicas costs more CPU time than seconds of their work. */
 const COMPARE_MS = 2500
@@ -115,6 +116,16 @@ async function promoteSlave(replicas: Replicas): Promise<void> {
   assert.equal(await promoteOnEvidence(replicas, slave), undefined)
 }
 
+/** See `TableCut`. */
+function cutIn(lines: readonly string[]): TableCut {
+  const numberOf = (field: string): number =>
+    Number(
+      lines.find((line) => line.startsWith(`tierClaim.json/entries/claim/value/${field} =`))?.split('=')[1] ??
+        0,
+    )
+  return { epoch: numberOf('epoch'), count: numberOf('count') }
+}
+
 /** Equal replicas could all have taken over the damage. */
 function checkKept(cell: Cell, machine: ServerMachine): void {
   const { damage, ending, images, role } = cell
@@ -125,6 +136,9 @@ function checkKept(cell: Cell, machine: ServerMachine): void {
   const kept = images.tables.filter((line) => !(mayRejoin && line.startsWith('kafkaGroups.json')))
   const lost = kept.find((line) => !tables.has(line) && !CHANGING.test(line))
   assert(lost === undefined, `a table has lost ${lost}`)
+  // each start claims the bucket again
+  const [cut, former] = [cutIn([...tables]), cutIn(kept)]
+  assert((cut.epoch - former.epoch || cut.count - former.count) >= 0, 'the claim to the bucket has gone back')
   // with a bucket, log files of this age are sorted
   if (images.objects) return
   const before = images[ending][0] ?? assert.fail()
@@ -145,6 +159,9 @@ function damageLeft(
 ): string | undefined {
   if (!damage?.content || file?.rules.detectedBy === 'nothing') return undefined
   if (!contentOf(machine.disk, damage.path)?.equals(damage.content)) return undefined
+  // the older version was set aside, and the state has become the same again
+  if (damage.fault === 'old' && contentOf(machine.disk, `${damage.path}.rejected`)?.equals(damage.content))
+    return undefined
   if (file !== ENTRY_CHECKSUMS_FOLDER) return 'I26: the file is still damaged'
   const path = unlistedFile(machine, images[ending][ROLES[role].index] ?? assert.fail())
   return path && `I26: ${path} has no checksum`
