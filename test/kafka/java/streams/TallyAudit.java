@@ -4,6 +4,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Scanner;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.*;
@@ -60,10 +61,20 @@ public final class TallyAudit {
 
     private static boolean isSettled(Admin admin, KafkaConsumer<String, String> consumer) throws Exception {
         var ends = endsOf(admin, IsolationLevel.READ_UNCOMMITTED);
-        var open = List.of(TransactionState.ONGOING, TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT);
         return ends.equals(endsOf(admin, IsolationLevel.READ_COMMITTED))
-                && admin.listTransactions(new ListTransactionsOptions().filterStates(open)).all().get().isEmpty()
+                && isNoneOpen(admin)
                 && consumer.assignment().stream().allMatch(each -> consumer.position(each) == ends.get(each));
+    }
+
+    private static boolean isNoneOpen(Admin admin) throws Exception {
+        var open = List.of(TransactionState.ONGOING, TransactionState.PREPARE_COMMIT, TransactionState.PREPARE_ABORT);
+        try {
+            return admin.listTransactions(new ListTransactionsOptions().filterStates(open)).all().get().isEmpty();
+        } catch (ExecutionException error) {
+            // Kafka's client cannot repeat this call after it has lost a connection
+            if (String.valueOf(error.getCause().getMessage()).startsWith("Unexpected key set")) return false;
+            throw error;
+        }
     }
 
     private static Map<TopicPartition, Long> endsOf(Admin admin, IsolationLevel level) throws Exception {
