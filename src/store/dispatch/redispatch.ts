@@ -178,11 +178,16 @@ export class Redispatch {
       const isLast = [record, entry].some((each) => each && endOf(each) === end)
       // a topic that was deleted and created again begins at 0; a damaged record is replaced
       const isFree = isThere || queueOffset === 0 || (isLast && isIn(rules.gaps, entry))
-      const rival =
-        entry && endOf(entry) === end && entry.physicalOffset >= this.#firstRecordAt ? entry : undefined
-      if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record, rival)
+      if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record, this.#rivalOf(entry, end))
       else this.#append(queue, record, record.tagsCode, rules)
     }
+  }
+
+  /** An entry is in doubt if its record was just dispatched, and no later one confirms it. */
+  #rivalOf(entry: QueueEntry | undefined, queueEnd: number): QueueEntry | undefined {
+    return entry && endOf(entry) === queueEnd && entry.physicalOffset >= this.#firstRecordAt
+      ? entry
+      : undefined
   }
 
   /**

@@ -44,27 +44,29 @@ export class IndexScrub implements ScrubCheck {
 
   /** @param position path of a file */
   async *check(position = ''): AsyncGenerator<ScrubStep> {
-    const index = this.#index
-    const files = [...index.files]
+    const files = [...this.#index.files]
     for (const [at, file] of files.entries()) {
       if (file.path < position) continue
       yield { bytes: SEEK_BYTES, position: file.path }
       try {
-        const before = files[at - 1]
-        const inHeader = await this.#checkHeader(file)
-        if (inHeader === undefined && this.#followsGap(file, before)) {
-          // the file before can be an older version, or zeroed
-          if (before && !before.isClosed) await index.rebuildFrom(before, 'the messages after it are missing')
-          else await index.rebuildFrom(file, 'the messages before it are missing')
-          continue
-        }
-        const damage = inHeader ?? (await this.#checkLastDead(file)) ?? (yield* this.#checkContent(file))
-        if (damage !== undefined) await index.rebuildFrom(file, damage)
+        yield* this.#checkFile(file, files[at - 1])
       } catch (error) {
         // the file has expired, or is being built again
         if (!file.isClosed) throw error
       }
     }
+  }
+
+  async *#checkFile(file: IndexFile, before: IndexFile | undefined): AsyncGenerator<ScrubStep> {
+    const index = this.#index
+    const inHeader = await this.#checkHeader(file)
+    if (inHeader !== undefined || !this.#followsGap(file, before)) {
+      const damage = inHeader ?? (await this.#checkLastDead(file)) ?? (yield* this.#checkContent(file))
+      if (damage !== undefined) await index.rebuildFrom(file, damage)
+    } else if (before && !before.isClosed) {
+      // an older version of it, or a zeroed one, is consistent in itself
+      await index.rebuildFrom(before, 'the messages after it are missing')
+    } else await index.rebuildFrom(file, 'the messages before it are missing')
   }
 
   async #checkHeader(file: IndexFile): Promise<string | undefined> {
