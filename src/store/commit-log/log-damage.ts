@@ -42,6 +42,8 @@ export class LogDamage {
   /** Files whose time of modification may be that of a repair. */
   readonly #rewritten = new RangeSet()
   readonly #suspects: RangeSet
+  /** The suspects that only their place in a queue makes so. */
+  readonly #disputed = new RangeSet()
   #isNeeded = false
   /** Whether the file has `lacksSorted`, which counts without replicas too. */
   #hasLacked = false
@@ -129,6 +131,20 @@ export class LogDamage {
       })
       this.onWaiting()
     }
+  }
+
+  /** Lets a whole record count as damaged until a replica confirms or replaces it. */
+  dispute(record: Range): void {
+    this.#suspects.add(record)
+    this.#disputed.add(record)
+    this.add(record)
+  }
+
+  /** Called when no replica has a range. A disputed record in it may be intact, so readers may use it again. */
+  giveUp(range: Range): void {
+    this.waiting.delete(range)
+    this.lost.add(range)
+    for (const part of this.#disputed.inside(range)) this.#suspects.delete(part)
   }
 
   /** Sets `holdsMaster` until nothing waits. */

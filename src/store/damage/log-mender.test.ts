@@ -84,10 +84,6 @@ describe('a replica whose newest checksums are lost', () => {
     length: { number: 5, at: 3, bit: 4 },
     'magic number': { number: 5, at: 5, bit: 4 },
     'queue id': { number: 5, at: 15, bit: 4 },
-    'queue id that takes the place of a later one': { number: 4, at: 15, bit: 1 },
-    'queue id that takes the place of an earlier one': { number: 5, at: 15, bit: 1 },
-    'queue id that takes the last place of another queue': { number: 10, at: 15, bit: 1 },
-    'queue id that claims the last place of another queue': { number: 11, at: 15, bit: 1 },
     'queue offset': { number: 5, at: 26, bit: 4 },
     body: { number: 5, at: 88, bit: 4 },
     topic: { number: 5, at: 91, bit: 4 },
@@ -108,6 +104,22 @@ describe('a replica whose newest checksums are lost', () => {
       const [own, other] = [copy, source].map(({ store }) => store.checksums.digest(0, source.store.log.end))
       assert.equal(await own, await other)
     })
+
+  it('keeps the holder of a place that two records claim readable, because either may be intact', async () => {
+    for (const number of [4, 5, 10, 11]) {
+      const copy = (await filled()).damaged({ number, at: 15, bit: 1 })
+      assert(copy.store.damage.isNone, `record ${number}`)
+      assert.equal((await copy.bodies(TOPIC, 1 - (number % 2))).length, COUNT / 2)
+    }
+  })
+
+  it('no longer doubts a record that no replica has', async () => {
+    const { store } = (await filled()).damaged({ number: 5, at: 26, bit: 4 })
+    const [record = assert.fail()] = store.checksums.suspects.ranges
+    assert(store.log.files.isDamaged(record.from, record.end))
+    store.mender.giveUp({ from: 0, end: store.log.end })
+    assert(store.checksums.suspects.isEmpty && !store.damage.holdsMaster)
+  })
 
   const shared: Record<string, Flip> = {
     'that of an intact message': { number: 6, at: 27, bit: 2 },

@@ -103,12 +103,13 @@ export class LogMender {
     const { changed, core } = patch
     const complete = patch.missing.outside(core)
     if (!isOpen() || !log.files.has(core.from) || (changed.isEmpty && complete.length === 0)) return
+    const suspects = new RangeSet(this.#parts.checksums.suspects.inside(core))
     this.#write(patch)
     // also without a write: an earlier process may have ended before its sync
     await log.datasyncOld(core.from)
     this.#unsynced.delete(core)
     if (!isOpen()) return
-    if (damage.isNeeded) await indexAgain(this.#dispatch(core))
+    if (damage.isNeeded) await indexAgain(this.#dispatch(core, suspects))
     if (!isOpen()) return
     if (this.#hasNewEntries) await saveQueues()
     this.#hasNewEntries = false
@@ -119,8 +120,7 @@ export class LogMender {
   /** Lets readers skip the damaged records in a range. */
   giveUp(range: Range): void {
     const { checksums, damage, holes } = this.#parts
-    damage.waiting.delete(range)
-    damage.lost.add(range)
+    damage.giveUp(range)
     if (holes.has(range.from)) checksums.forget(range.from, range.end)
   }
 
@@ -150,8 +150,11 @@ export class LogMender {
     damage.countRepaired(changed.size)
   }
 
-  /** @returns the offset of the first record */
-  #dispatch({ from, end }: Range): number {
+  /**
+   * @param suspects see `LogChecksums.suspects`, before the repair
+   * @returns the offset of the first record
+   */
+  #dispatch({ from, end }: Range, suspects: RangeSet): number {
     const { deletions, excerpts, pipeline, queues, redispatch } = this.#parts
     // finds the records again that only their checksums show to be damaged
     excerpts.examine({ from, end })
@@ -163,8 +166,9 @@ export class LogMender {
       const isDeleted = physicalOffset < (deletions.all.get(walk.record.topic) ?? 0)
       const { queue, tagsCode } = redispatch.copied(walk.record, isDeleted)
       const entry = entryFor(walk.record, tagsCode)
-      if (queue && !isMisplaced(files, queues, queue, entry) && restoreEntry(queues, queue, entry))
-        this.#hasNewEntries = true
+      const isSuspect = suspects.overlaps(physicalOffset, walk.end)
+      if (queue && !(isSuspect && isMisplaced(files, queues, queue, entry)))
+        this.#hasNewEntries = restoreEntry(queues, queue, entry) || this.#hasNewEntries
       pipeline.confirmedMs = Math.max(pipeline.confirmedMs, storeTimestampMs)
       if (walk.end === pipeline.confirmedEnd) pipeline.confirmedRecordAt = physicalOffset
     }

@@ -2,7 +2,14 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { type LogBytes, wholeBytesAt } from '../commit-log/whole-records.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { CQ_ENTRY_BYTES, endOf, fillerEntries, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import {
+  CQ_ENTRY_BYTES,
+  covers,
+  endOf,
+  entryFor,
+  fillerEntries,
+  type QueueEntry,
+} from '../consume-queue/queue-entry.ts'
 
 /**
  * Gives a repaired record its entry, if its queue was built without it. Nobody may append own messages meanwhile.
@@ -51,6 +58,8 @@ export function isMisplaced(
   const [bytes, holder] = [Buffer.alloc(size), new RecordScan()]
   holder.read(bytes, 0, files.readSync(bytes, at), at)
   return (
-    holder.topic === queue.topic && holder.queueId === queue.queueId && holder.queueOffset === queueOffset
+    holder.topic === queue.topic &&
+    holder.queueId === queue.queueId &&
+    covers(entryFor(holder, 0), queueOffset)
   )
 }

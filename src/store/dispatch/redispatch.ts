@@ -154,10 +154,7 @@ export class Redispatch {
       other.physicalOffset !== physicalOffset &&
       !isIn(gaps, other)
     )
-      this.#strays.add(
-        { queue, storeTimestampMs, ...other },
-        { queueOffset, physicalOffset, bytes, tagsCode, count },
-      )
+      this.#strays.add({ queue, storeTimestampMs, ...other }, true)
     queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode, count)
     queue.lastStoreTimestampMs = storeTimestampMs
     this.#queues.markDirty(queue)
@@ -178,16 +175,9 @@ export class Redispatch {
       const isLast = [record, entry].some((each) => each && endOf(each) === end)
       // a topic that was deleted and created again begins at 0; a damaged record is replaced
       const isFree = isThere || queueOffset === 0 || (isLast && isIn(rules.gaps, entry))
-      if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record, this.#rivalOf(entry, end))
+      if (!queue || (queueOffset < end && !isFree)) this.#strays.add(record, isLast)
       else this.#append(queue, record, record.tagsCode, rules)
     }
-  }
-
-  /** An entry is in doubt if its record was just dispatched, and no later one confirms it. */
-  #rivalOf(entry: QueueEntry | undefined, queueEnd: number): QueueEntry | undefined {
-    return entry && endOf(entry) === queueEnd && entry.physicalOffset >= this.#firstRecordAt
-      ? entry
-      : undefined
   }
 
   /**

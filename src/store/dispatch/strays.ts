@@ -39,7 +39,7 @@ export class Strays {
   /** Records whose successor has not been read yet. */
   readonly #waiting = new Map<ConsumeQueue, Placed>()
   readonly #found: Placed[] = []
-  readonly #rivals: QueueEntry[] = []
+  readonly #rivalled = new Set<Placed>()
   readonly #holes: Hole[] = []
 
   /** Whether no record waits for its successor. */
@@ -83,10 +83,10 @@ export class Strays {
     return waiting !== undefined && endOf(waiting) === queueOffset
   }
 
-  /** @param rival the record that got the place, if nothing shows which of the two is damaged */
-  add(stray: Placed, rival?: QueueEntry): void {
+  /** @param hasRival whether another record got the place, and nothing shows which of the two is damaged */
+  add(stray: Placed, hasRival = false): void {
     this.#found.push(stray)
-    if (rival) this.#rivals.push(rival)
+    if (hasRival) this.#rivalled.add(stray)
   }
 
   noteHole(hole: Hole): void {
@@ -110,12 +110,11 @@ export class Strays {
     return this.#found
   }
 
-  /** The records whose headers may be damaged: the strays and their rivals. */
+  /** The strays without a rival. */
   get disputed(): Range[] {
-    return [...this.#found, ...this.#rivals].map(({ bytes, physicalOffset }) => ({
-      from: physicalOffset,
-      end: physicalOffset + bytes,
-    }))
+    return this.#found
+      .filter((stray) => !this.#rivalled.has(stray))
+      .map(({ bytes, physicalOffset }) => ({ from: physicalOffset, end: physicalOffset + bytes }))
   }
 
   /**

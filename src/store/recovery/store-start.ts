@@ -134,9 +134,7 @@ export class StoreStart {
   /** A power loss can take the newest checksums. A damaged head must not get new ones while a replica has the right one. */
   #awaitRepair(record: Range): void {
     const { checksums, damage } = this.#parts
-    if (!damage.hasReplicas() || checksums.isProven(record)) return
-    checksums.suspects.add(record)
-    damage.add(record)
+    if (damage.hasReplicas() && !checksums.isProven(record)) damage.dispute(record)
   }
 
   /** Keeps the ends of RocketMQ's batch queues whose records have all expired. */
