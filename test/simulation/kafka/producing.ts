@@ -16,7 +16,7 @@ const FAILURES: ReadonlySet<number | undefined> = new Set([
   ...[ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION],
 ])
 
-/** Whether a producer is told that its previous batch is gone, after a fault that the settings allow to take it. */
+/** Whether the error reports a lost batch, and the settings allow this loss. */
 function showsLoss({ hasLost }: KafkaStage, code: number | undefined): boolean {
   return code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && hasLost()
 }
