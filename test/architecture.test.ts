@@ -382,7 +382,7 @@ describe('the source code', () => {
     const text = readFileSync(join(root, 'CHANGELOG.md'), 'utf8')
     assert.match(text, /^# Changelog\n/)
     for (const heading of text.match(/^## .*$/gm) ?? [])
-      assert.match(heading, /^## (\[Unreleased\]|\[\d+\.\d+\.\d+\] - \d{4}-\d\d-\d\d)$/)
+      assert.match(heading, /^## \[\d+\.\d+\.\d+\] - (Unreleased|\d{4}-\d\d-\d\d)$/)
     for (const heading of text.match(/^### .*$/gm) ?? []) {
       assert.match(heading, /^### (Upgrade notes|Added|Changed|Deprecated|Removed|Fixed|Security)$/)
     }

@@ -108,7 +108,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: ternmq
-          image: "registry.example.com/ternmq:0.12.0"
+          image: "registry.example.com/ternmq:0.13.0"
           args: [start, -c, /etc/ternmq/secrets.conf]
           env:
             - name: POD_NAME

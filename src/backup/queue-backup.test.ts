@@ -27,5 +27,5 @@ for (const [name, commitLogFileBytes, rounds, kept] of [
 
     const older = { ...machine.host, release: { ...RELEASE, level: 5 } }
     t.mock.getter(machine, 'host', () => older)
-    await assert.rejects(machine.restore('/old'), /needs TernMQ 0\.7\.0/)
+    await assert.rejects(machine.restore('/old'), /needs TernMQ 0\.12\.0/)
   })

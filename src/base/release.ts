@@ -21,8 +21,8 @@ export interface Release {
 
 /** This program. A test compares the version with package.json. */
 export const RELEASE: Release = {
-  version: '0.12.0',
-  level: 11,
+  version: '0.13.0',
+  level: 12,
   features: [
     'catalogue',
     'client-pull-quotas',
@@ -52,19 +52,20 @@ export const RELEASE_0_1: Release = { version: '0.1.0', level: 1, features: [] }
 
 export const ROCKETMQ: Release = { version: 'RocketMQ', level: 1, features: [] }
 
-/** The first version that supports each level. */
+/** The first release that supports each level. */
 export const FIRST_VERSIONS: Readonly<Record<number, string>> = {
   1: '0.1.0',
-  2: '0.3.0',
-  3: '0.4.0',
-  4: '0.5.0',
-  5: '0.6.0',
-  6: '0.7.0',
-  7: '0.8.0',
-  8: '0.9.0',
-  9: '0.10.0',
-  10: '0.11.0',
+  2: '0.12.0',
+  3: '0.12.0',
+  4: '0.12.0',
+  5: '0.12.0',
+  6: '0.12.0',
+  7: '0.12.0',
+  8: '0.12.0',
+  9: '0.12.0',
+  10: '0.12.0',
   11: '0.12.0',
+  12: '0.13.0',
 }
 
 /** Returns `TernMQ 0.2.0` or `RocketMQ`. */

@@ -74,7 +74,7 @@ describe('FeatureLevel', () => {
     assert.deepEqual(formats(), [1, 1])
     features.use(BATCHES)
     assert.deepEqual(formats(), [2, 2])
-    assert.throws(() => checkStoreFormat({ disk, release: RELEASE_0_2 }, '/store'), /needs TernMQ 0\.3\.0/)
+    assert.throws(() => checkStoreFormat({ disk, release: RELEASE_0_2 }, '/store'), /needs TernMQ 0\.12\.0/)
     assert.throws(() => checkStoreFormat({ disk }, '/store'), { kind: 'storeTooNew', message: /batches/ })
   })
 
@@ -108,7 +108,7 @@ describe('FeatureLevel', () => {
       restarted().admit(ROCKETMQ)
       assert.deepEqual([restarted().allows(CATALOGUE), restarted().allows(BATCHES)], [true, false])
       assert.throws(() => restarted().admit(RELEASE_0_2), /TernMQ 0\.2\.0 does not support catalogue/)
-      assert.throws(() => open(disk, 0, RELEASE_0_2), /has format 7, which needs TernMQ 0\.8\.0/)
+      assert.throws(() => open(disk, 0, RELEASE_0_2), /has format 7, which needs TernMQ 0\.12\.0/)
     })
 
   it('allows a table feature beside an older TernMQ replica only after an upgrade', () => {
@@ -118,6 +118,21 @@ describe('FeatureLevel', () => {
     features.upgradeTables(CATALOGUE.level)
     features.use(CATALOGUE)
     assert.equal(features.refusalOf(ROCKETMQ), undefined)
+  })
+
+  it('lets the previous release open a store, until the group is upgraded', () => {
+    const previous = { ...RELEASE, version: '0.12.0', level: RELEASE.level - 1 }
+    for (const creator of [previous, RELEASE]) {
+      const disk = emptyDisk()
+      open(disk, 0, creator).use(CATALOGUE)
+      assert.equal(open(disk, 100, RELEASE).state.level, creator.level)
+      assert.deepEqual(open(disk, 100, previous).state.used, [CATALOGUE.name])
+      open(disk, 100, RELEASE).upgrade(RELEASE.level)
+      assert.throws(() => open(disk, 100, previous), {
+        kind: 'storeTooNew',
+        message: new RegExp(`Replace it with TernMQ ${RELEASE.version} or newer`),
+      })
+    }
   })
 
   it('follows an older master down, unless the group was upgraded', () => {
@@ -149,6 +164,7 @@ describe('FeatureLevel', () => {
       9: ['tiered'],
       10: ['jms'],
       11: ['held-records', 'temporary-names'],
+      12: [],
     }
     assert.equal(Object.keys(featuresByLevel).length, RELEASE.level)
     assert.deepEqual(RELEASE.features, Object.values(featuresByLevel).flat().sort())
