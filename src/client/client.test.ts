@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Connection, Host } from '../base/host.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { AbortOptions } from './async/abortable.ts'
@@ -23,6 +24,60 @@ describe('connect', () => {
     await assert.rejects(cluster.result(connecting), { code: 'connectionLost', retriable: true })
     await cluster.clock.advance(10_000)
     assert.equal(cluster.clock.timerCount, 0)
+  })
+
+  it('works with a Host that has only the members of 0.1.0, and calls each callback without `this`', async () => {
+    const cluster = await TestCluster.of('a')
+    cluster.topic('orders', 1)
+    const { clock, disk, log, memoryBytes, net, random } = cluster.host('10.0.1.1')
+    const called = new Set<string>()
+    const own = (inner: Connection): Connection => ({
+      ...{ remote: inner.remote, local: inner.local, bufferedBytes: 0 },
+      start: ({ data, drained, closed }) =>
+        inner.start({
+          data: (chunk) => {
+            drained()
+            data(chunk)
+            called.add('data')
+          },
+          drained,
+          closed: (error) => {
+            closed(error)
+            called.add('closed')
+          },
+        }),
+      write: (bytes) => inner.write(bytes),
+      pause: () => inner.pause(),
+      resume: () => inner.resume(),
+      end: () => inner.end(),
+      destroy: () => inner.destroy(),
+    })
+    const host: Host = {
+      ...{ disk, log, memoryBytes, random },
+      clock: {
+        nowMs: () => clock.nowMs(),
+        monoMs: () => clock.monoMs(),
+        after: (delayMs, callback) => clock.after(delayMs, () => callback()),
+        endOfTurn: (callback) => clock.endOfTurn(() => callback()),
+        localTime: (epochMs) => clock.localTime(epochMs),
+      },
+      net: {
+        connect: async (to, timeoutMs) => own(await net.connect(to, timeoutMs)),
+        listen: () => assert.fail('a client does not listen'),
+        secured: () => assert.fail('this client has no TLS'),
+      },
+    }
+    const client = await cluster.client({ host })
+    const bodies: string[] = []
+    await cluster.result(client.producer().send({ topic: 'orders', body: 'x' }))
+    const running = client.consumer({ group: 'g', topic: 'orders', from: 'earliest' }).run(({ body }) => {
+      bodies.push(String(body))
+    })
+    await cluster.until(() => bodies.length > 0)
+    await cluster.close()
+    await running
+    await cluster.until(() => called.has('closed'))
+    assert.deepEqual([bodies, [...called]], [['x'], ['data', 'closed']])
   })
 
   it('needs only one of several NameServers', async () => {

@@ -140,7 +140,7 @@ export abstract class PeerConnection implements WaitingPeer {
 
   /** Starts reading. Call it at the end of the constructor. */
   protected start(): void {
-    this.#connection.start(this.#hooks)
+    this.#connection.start(this.#account ? this.#hooks : boundEvents(this.#hooks))
   }
 
   get isClosed(): boolean {
@@ -598,5 +598,14 @@ export abstract class PeerConnection implements WaitingPeer {
     wake(): void {
       this.#peer.wake()
     }
+  }
+}
+
+/** For the connections of clients, which have no account. A user's own `Host` may call the functions without `this`. */
+function boundEvents(events: ConnectionEvents): ConnectionEvents {
+  return {
+    data: (chunk) => events.data(chunk),
+    drained: () => events.drained(),
+    closed: (error) => events.closed(error),
   }
 }
