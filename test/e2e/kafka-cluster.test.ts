@@ -3,12 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import kafkajs, { type Admin } from 'kafkajs'
-import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
-import { jsonCall, READ } from '#ternmq/protocol/catalogue/calls.ts'
-import { CLUSTER } from '#ternmq/protocol/catalogue/cluster.ts'
-import { NOWHERE } from '#ternmq/protocol/catalogue/entry.ts'
-import { valueIn } from '#ternmq/protocol/catalogue/entry-log.ts'
+import { jsonCall } from '#ternmq/protocol/catalogue/calls.ts'
 import { planOf } from '#ternmq/protocol/catalogue/slot-plan.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
@@ -63,25 +59,6 @@ describe('a Kafka cluster of several groups', { concurrency: true }, () => {
     const listeners = cluster.members('a')[1]?.system?.listeners
     await until(() => listeners?.port('kafka').gateway?.holdReason !== undefined)
     assert.equal(listeners?.holdReason, undefined)
-  })
-
-  it('shows the watchers of release 0.8.0 a level that they follow', async (t) => {
-    const cluster = await JoinedCluster.start(t, { a: 1 })
-    const servers = new Cluster(await cluster.client())
-    const report = { name: 'w', isGroup: false, address: '', applied: 0, isCleared: true, problem: '' }
-    const levels: unknown[] = []
-    for (const reader of [{ report }, { report, level: 8 }, {}]) {
-      const call = Buffer.from(JSON.stringify({ from: NOWHERE, waitMs: 0, ...reader }))
-      const { body } = await servers.broker(cluster.leader('a').address, READ.code, {}, call)
-      const { entries } = READ.decodeResult(body)
-      levels.push(
-        valueIn(
-          CLUSTER,
-          entries.find(({ kind }) => kind === CLUSTER.name),
-        )?.level,
-      )
-    }
-    assert.deepEqual(levels, [7, 8, 8])
   })
 
   it('merges with the upgrade when only one group has clients, and takes in a later port', async (t) => {

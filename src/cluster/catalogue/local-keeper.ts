@@ -2,7 +2,7 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import { lowestOf } from '../../base/lists.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Head, HeadCall, ReachCall, Reached, ReadCall, Report } from '../../protocol/catalogue/calls.ts'
-import { CLUSTER, forOlderWatcher } from '../../protocol/catalogue/cluster.ts'
+import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { type Commit, type Committed, writeOf } from '../../protocol/catalogue/commit.ts'
 import type { Page } from '../../protocol/catalogue/entry.ts'
 import { valueIn } from '../../protocol/catalogue/entry-log.ts'
@@ -42,7 +42,7 @@ export class LocalKeeper implements KeeperPort {
     )
   }
 
-  async read({ from, kinds, level, report, waitMs }: ReadCall): Promise<Page> {
+  async read({ from, kinds, report, waitMs }: ReadCall): Promise<Page> {
     const { broker, keeper } = this.#own
     this.#checkReader(report)
     if (report && broker.catalogue.isKeeper && keeper.conflictWith(from) === undefined) {
@@ -55,7 +55,7 @@ export class LocalKeeper implements KeeperPort {
     const wish = { kinds, waitMs: Math.max(0, Math.min(waitMs, POLL_MS)) }
     const page = await keeper.page(from, wish).finally(() => this.#pollCount--)
     this.#checkReader(report)
-    return report?.isGroup === false && level === undefined ? forOlderWatcher(page) : page
+    return page
   }
 
   async head({ from, group }: HeadCall): Promise<Head> {

@@ -140,7 +140,7 @@ export interface ReplicationStatus {
   readonly replicaCount?: number
   /** Whether this master may have lost the end of its log, and waits for its slaves. */
   readonly isEndOpen?: boolean
-  /** Whether this slave has caught up since its start. 0.4.0 reports only `caughtUpId`, which waits for a heartbeat. */
+  /** Whether this slave has caught up since its start. `caughtUpId` also waits for a heartbeat. */
   readonly hasCaughtUp?: boolean
   /** The replica id of a slave that has caught up with its master, and has lost nothing since. */
   readonly caughtUpId?: string | undefined
@@ -192,7 +192,7 @@ export function decodeReplicationStatus(body: JsonBody): ReplicationStatus {
     copiesNeeded: fields.integer('copiesNeeded'),
     ...(fields.has('replicaCount') && { replicaCount: fields.integer('replicaCount') }),
     ...(fields.flag('isEndOpen', false) && { isEndOpen: true }),
-    ...(fields.flag('hasCaughtUp', fields.has('caughtUpId')) && { hasCaughtUp: true }),
+    ...(fields.flag('hasCaughtUp', false) && { hasCaughtUp: true }),
     ...(fields.has('caughtUpId') && { caughtUpId: fields.text('caughtUpId') }),
     epochs: fields.texts('epochs'),
     ...(lastWritten !== '' && { lastWritten }),

@@ -23,7 +23,7 @@ export type Report = {
 export type ReadCall = {
   readonly from: Position
   readonly kinds?: readonly string[] | undefined
-  /** The feature level of a watcher's program. Release 0.8.0 sends none. */
+  /** The feature level of a watcher's program. Without it, a keeper of 0.12.0 reports level 7 instead of 8. */
   readonly level?: number | undefined
   readonly waitMs: number
   readonly report?: Report | undefined
@@ -53,7 +53,6 @@ export const READ = jsonCall(
   (fields): ReadCall => ({
     from: readPosition(fields.object('from')),
     kinds: fields.has('kinds') ? fields.texts('kinds') : undefined,
-    level: fields.optionalInteger('level'),
     waitMs: fields.integer('waitMs'),
     report: fields.has('report') ? readReport(fields.object('report')) : undefined,
   }),

@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import { CATALOGUE, RELEASE } from '../../base/release.ts'
+import { RELEASE } from '../../base/release.ts'
 import type { Kind, Page } from './entry.ts'
 import { valueIn } from './entry-log.ts'
 
@@ -39,14 +39,4 @@ export function checkLevel({ entries }: Pick<Page, 'entries'>): void {
       'notSupported',
       `the catalogue has feature level ${level}, and this program supports ${RELEASE.level}. Install a newer TernMQ`,
     )
-}
-
-/** Level 8 changes no kind that watchers follow. Those of release 0.8.0 would stop at it, and miss revocations. */
-export function forOlderWatcher(page: Page): Page {
-  const entries = page.entries.map((entry) => {
-    const cluster = entry.kind === CLUSTER.name ? valueIn(CLUSTER, entry) : undefined
-    if (cluster?.level !== SPANNING_LEVEL) return entry
-    return { ...entry, text: JSON.stringify({ ...cluster, level: CATALOGUE.level }) }
-  })
-  return { ...page, entries }
 }

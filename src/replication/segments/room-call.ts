@@ -1,4 +1,3 @@
-import { MqError } from '../../base/errors.ts'
 import { jsonLine } from '../../base/saved-state.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -17,18 +16,13 @@ export function serveRoom(calls: Pick<ReplicaCalls, 'serve'>, store: MessageStor
 
 /**
  * Returns the bytes that each connected replica can write below its diskSpaceWarningLevelRatio.
- * @throws MqError connectionLost, timeout
+ * @throws MqError refused, connectionLost, timeout
  */
 export async function roomOfPeers(calls: Pick<ReplicaCalls, 'call' | 'peers'>): Promise<Map<string, number>> {
   const rooms = new Map<string, number>()
   for (const peer of calls.peers()) {
-    try {
-      const response = await calls.call(peer, ROOM_CALL, Buffer.alloc(0))
-      rooms.set(peer, JsonFields.ofBody(response, 'free space of a replica').integer('bytes'))
-    } catch (error) {
-      // TernMQ 0.6.0 does not have this call
-      if (!(error instanceof MqError && error.kind === 'refused')) throw error
-    }
+    const response = await calls.call(peer, ROOM_CALL, Buffer.alloc(0))
+    rooms.set(peer, JsonFields.ofBody(response, 'free space of a replica').integer('bytes'))
   }
   return rooms
 }

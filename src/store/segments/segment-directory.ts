@@ -14,8 +14,7 @@ type RunRow = readonly [
   lastStoredMs: number,
   endBlock: number,
   note: string,
-  /** Since 0.10.0. */
-  aheadMs?: number,
+  aheadMs: number,
 ]
 
 /** What a segment says about itself. */
@@ -122,7 +121,7 @@ function runsIn({ runs, topics }: Directory, segment: Segment): Run[] {
     firstBlock: runs[index - 1]?.[9] ?? 0,
     endBlock: row[9],
     note: row[10],
-    aheadMs: row[11] ?? Number.MAX_SAFE_INTEGER,
+    aheadMs: row[11],
     segment,
     index,
     isCut: false,

@@ -146,13 +146,11 @@ export class Subscriptions {
     return destinations.map((topic) => bindingOf(topic, queue, table))
   }
 
-  /** Those that its client has asked for. A subscription of 0.11.0 has only the bindings themselves. */
+  /** Those that its client has asked for. A queue that another protocol has declared under this name has none. */
   #bindingsTo(queue: Queue): Binding[] {
-    const { bindings, queues } = this.#session.host
-    const interest = queues.definitionOf(queue).arguments[INTEREST_ARGUMENT]
+    const interest = this.#session.host.queues.definitionOf(queue).arguments[INTEREST_ARGUMENT]
     const [places, table] = isList(interest) ? interest : []
-    if (!isList(places) || !isTable(table))
-      return [...bindings.to('queue', queue.name)].filter((each) => each.arguments[JMS_ARGUMENT])
+    if (!isList(places) || !isTable(table)) return []
     return places.filter(isList).map(([source, key]) => ({
       source: String(source),
       key: String(key),
