@@ -144,7 +144,7 @@ describe('FeatureLevel', () => {
     assert.equal(features.state.level, 2)
   })
 
-  it('never adds a feature to an existing level, whose groups would use it before all replicas have it', () => {
+  it('never adds a feature to a released level, whose groups would use it before all replicas have it', () => {
     const featuresByLevel: Record<number, string[]> = {
       1: [],
       2: [],

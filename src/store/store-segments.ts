@@ -35,7 +35,7 @@ export function storeSegments(host: Host, store: Store, handles: HandlePool): Se
     beforeUse: () => {
       if (usesSegments(store)) return
       features.use(SEGMENTS)
-      host.log.info({}, 'the store now uses segments, which RocketMQ and TernMQ before 0.6.0 cannot read')
+      host.log.info({}, 'the store now uses segments, which RocketMQ and TernMQ before 0.12.0 cannot read')
     },
   })
 }

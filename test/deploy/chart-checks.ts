@@ -10,7 +10,7 @@ import { MANIFESTS, type Manifests, readManifests } from './manifests.ts'
 import { run, stdoutOf } from './programs.ts'
 import type { Scene } from './scene.ts'
 
-/** Release 0.11.0, the last one whose manifests were not generated. */
+/** A commit whose manifests were not generated yet. */
 const BEFORE_THE_CHART = '7b98b75b'
 
 /** The fields of a StatefulSet's spec that the API server lets change. */

@@ -24,8 +24,8 @@ const FILE_BYTES = 65_536
 const WAIT_MS_MAX = 30_000
 const EXPIRING = { mappedFileSizeCommitLog: String(FILE_BYTES), fileReservedTime: '0' }
 
-/** The last release that carries records, and the one that sorts them. */
-const RELEASES: readonly Release[] = [{ ...RELEASE, version: '0.5.0', level: 4 }, RELEASE]
+/** A level that carries records, and one that sorts them. */
+const RELEASES: readonly Release[] = [{ ...RELEASE, level: 4 }, RELEASE]
 
 async function startedGroup(t: TestContext, release: Release): Promise<RaftGroup> {
   const group = await RaftGroup.create(t, 3, EXPIRING)

@@ -81,7 +81,7 @@ export function isPlain({ groups, places }: PartitionMap): boolean {
   return groups.length <= 1 && places.every(({ queueId }, partition) => queueId === partition)
 }
 
-/** RocketMQ and TernMQ before 0.9 refuse the request. A user whom a broker denies it cannot use the topic there. */
+/** RocketMQ and TernMQ before 0.12.0 refuse the request. A user whom a broker denies it cannot use the topic there. */
 function unsupported(error: unknown): undefined {
   if (isLacking(error) || isForbidden(error)) return undefined
   throw error

@@ -5,7 +5,7 @@ import { text } from '../option.ts'
 import { JoinedServers, oncePerCatalogue } from '../users/joined-servers.ts'
 import type { VerbContext } from '../verb.ts'
 
-export const needs = 'Only TernMQ brokers from 0.7 on have device users.'
+export const needs = 'Only TernMQ brokers from 0.12.0 on have device users.'
 
 export const brokerOptions = {
   cluster: text('cluster', 'only brokers of this cluster'),

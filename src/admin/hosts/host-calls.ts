@@ -1,7 +1,7 @@
 import { protocolCalls } from '../cluster/protocol-calls.ts'
 import { textOr } from '../option.ts'
 
-export const needs = 'Only TernMQ brokers from 0.7 on have virtual hosts.'
+export const needs = 'Only TernMQ brokers from 0.12.0 on have virtual hosts.'
 
 export const {
   entryOf: hostsEntry,

@@ -110,7 +110,7 @@ export async function importGroups(
   return put
 }
 
-/** RocketMQ and TernMQ before 0.6.0 store these without deleting anything. */
+/** RocketMQ and TernMQ before 0.12.0 store these without deleting anything. */
 function warnOfLimits({ context }: ImportJob, topic: string, { attributes, kafka }: FileTopic): void {
   const limits = Object.entries({
     [RESERVE_TIME]: attributes[RESERVE_TIME],

@@ -17,7 +17,7 @@ export interface RaftGroup extends RaftStatus {
 export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefined {
   const members = brokers.filter(({ status }) => status?.raft)
   const known = members.flatMap(({ status }) => status?.raft?.members ?? [])
-  // a member before 0.4.0 does not state its group, but one of another group may
+  // a member of 0.2.0 does not state its group, but one of another group may
   const idOf = ({ address, status }: Registered): string =>
     status?.raft?.lineage?.id ??
     known.find((each) => each.address === address && each.otherGroup)?.otherGroup ??

@@ -60,6 +60,6 @@ function survivorOf(address: string, status: ReplicationStatus | undefined): Sur
   if (raft.store) return [{ address, self, raft, store: raft.store }]
   throw new ClientError(
     'refused',
-    `${raft.name} at ${address} cannot show its store. Start it with TernMQ 0.4.0 or newer`,
+    `${raft.name} at ${address} cannot show its store. Start it with TernMQ 0.12.0 or newer`,
   )
 }

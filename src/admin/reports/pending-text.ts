@@ -11,7 +11,7 @@ const NOUNS = [
   ['retries', 'retry', 'retries'],
 ] as const
 
-/** Undefined if the broker does not say: RocketMQ and TernMQ before 0.5.0 cannot, and a user may lack the right. */
+/** Undefined if the broker does not say: RocketMQ and TernMQ before 0.12.0 cannot, and a user may lack the right. */
 export async function pendingAt(
   cluster: Cluster,
   { address }: BrokerAddress,

@@ -1,7 +1,7 @@
 import { protocolCalls } from '../cluster/protocol-calls.ts'
 import { required } from '../option.ts'
 
-export const needs = 'Only TernMQ brokers from 0.7 on have MQTT sessions.'
+export const needs = 'Only TernMQ brokers from 0.12.0 on have MQTT sessions.'
 
 export const { addressOf: sessionsAddress, ask: askSessions, options: brokerOptions } = protocolCalls('mqtt')
 

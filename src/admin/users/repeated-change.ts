@@ -5,7 +5,7 @@ import { done, NothingDeletedError, type Output } from '../verb.ts'
 import { namesrvHasUsers } from './namesrv-users.ts'
 
 /**
- * Whether `--broker` is the address of a slave or a NameServer. Scripts for releases before 0.5.0 repeat each
+ * Whether `--broker` is the address of a slave or a NameServer. Scripts for releases before 0.12.0 repeat each
  * change there, and must not fail because the change for the masters has reached that server too.
  */
 export async function mayBeRepeated(cluster: Cluster, { broker }: BrokerChoice): Promise<boolean> {

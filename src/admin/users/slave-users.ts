@@ -2,7 +2,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { heldAcl } from '../cluster-file/acl-file.ts'
 
-/** Whether a server copies the users of its master, and its catalogues. Releases before 0.5.0 state nothing. */
+/** Whether a server copies the users of its master, and its catalogues. Releases before 0.12.0 state nothing. */
 export async function userSourcesOf(
   cluster: Cluster,
   address: string,
@@ -23,7 +23,7 @@ export async function hasCopiedUsers(cluster: Cluster, master: string, slave: st
   const digests = await readBoth(
     async (address) => (await cluster.broker(address, RequestCode.AUTH_LIST_USER)).extFields.usersDigest,
   )
-  // releases before 0.5.0 have no digest, and their lists do not show a new password
+  // releases before 0.12.0 have no digest, and their lists do not show a new password
   const [original, copy] = digests.includes(undefined)
     ? await readBoth(async (address) => JSON.stringify(await heldAcl(cluster, address)))
     : digests

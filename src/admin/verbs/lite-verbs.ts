@@ -5,7 +5,7 @@ import { namesOf } from '../output/rows.ts'
 import { done, type Output, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
-const needs = 'Lite topics require TernMQ 0.7 or RocketMQ 5.5.'
+const needs = 'Lite topics require TernMQ 0.12.0 or RocketMQ 5.5.'
 
 const parent = required('topic', 'parent topic')
 const group = required('group', 'name of the consumer group')

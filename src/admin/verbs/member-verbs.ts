@@ -56,7 +56,7 @@ const setReplicas = verb('broker', 'set-replicas', {
   isLossless: true,
   effect: ({ broker, count }) =>
     `Until a slave joins, ${broker} will confirm messages with at most ${counted(count, 'replica')}, and skip damaged ones that only absent slaves have.`,
-  needs: 'Only TernMQ 0.4.0 and newer store this number',
+  needs: 'Only TernMQ 0.12.0 and newer store this number',
   async run({ cluster }, { broker, count }) {
     const chosen = await cluster.chosen({ broker })
     const { address } = chosen.find(isMaster) ?? chosen[0] ?? { address: broker }

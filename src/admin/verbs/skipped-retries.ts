@@ -43,7 +43,7 @@ export async function skipRetries(
   if (lacking.length > 0)
     throw new ClientError(
       'notSupported',
-      `Group ${group} was moved, but keeps its retries on ${lacking.join(', ')}: --retries requires TernMQ 0.5.0 or later. Skip its retry topics there.`,
+      `Group ${group} was moved, but keeps its retries on ${lacking.join(', ')}: --retries requires TernMQ 0.12.0 or later. Skip its retry topics there.`,
     )
 }
 

@@ -16,7 +16,7 @@ const range = oneOf('1h', TREND_RANGES, 'how far to look back')
 
 const common = {
   empty: 'Nothing was recorded in this range.',
-  needs: 'Only TernMQ brokers from 0.12 on keep a history, unless historyBytesMax is 0.',
+  needs: 'Only TernMQ brokers from 0.12.0 on keep a history, unless historyBytesMax is 0.',
 }
 
 const ofBrokers = verb('broker', 'history', {

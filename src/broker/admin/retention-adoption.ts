@@ -68,7 +68,7 @@ export class RetentionAdoption {
       throw new MqError(
         'refused',
         `the upgrade changes how long these topics keep their messages: ${firstFew(topics).join(', ')}. ` +
-          'To see the changes, run with TernMQ 0.6.0 or newer: ternmq cluster upgrade --dry-run',
+          'To see the changes, run with TernMQ 0.12.0 or newer: ternmq cluster upgrade --dry-run',
       )
   }
 

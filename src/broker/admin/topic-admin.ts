@@ -131,7 +131,7 @@ export class TopicAdmin {
     if (topicRetention.unadoptedOf(name).some((each) => each !== DELETED_RECORDS))
       throw new MqError(
         'invalidParameter',
-        `topic ${name} has retention settings from before TernMQ 0.6.0. Set them again, or run ternmq cluster upgrade`,
+        `topic ${name} has retention settings from before TernMQ 0.12.0. Set them again, or run ternmq cluster upgrade`,
       )
     const existing = store.queues.finderOf(name)
     const ends = new Map<number, number>()

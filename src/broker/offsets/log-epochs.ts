@@ -55,7 +55,7 @@ const entries = jsonEntries<Entry>({
     typeof entry === 'number' ? { checked: entry } : { epochs: entry.map((each) => ({ ...each })) },
 })
 
-/** TernMQ 0.2 and 0.3 read two numbers from this table, and drop the rest. They would refuse a new table. */
+/** TernMQ 0.2.0 reads two numbers from this table, and drops the rest. It would refuse a new table. */
 const NO_POINT = '0 0 '
 const codec: TableCodec<Entry> = {
   encodeLine: (key, value, isDeleted) => NO_POINT + entries.encodeLine(key, value, isDeleted),

@@ -8,7 +8,7 @@ export const ADOPTION_LEVEL = 5
 /** Stands for requests that delete records, which are adopted like a setting. */
 export const DELETED_RECORDS = 'deleted records'
 
-/** The settings whose effect was smaller before TernMQ 0.6.0. Each keeps that effect until it is adopted. */
+/** The settings whose effect was smaller before TernMQ 0.12.0. Each keeps that effect until it is adopted. */
 export const ADOPTABLE: readonly string[] = [
   'cleanup.policy',
   'retention.bytes',

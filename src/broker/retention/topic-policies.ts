@@ -22,7 +22,7 @@ export type TimeSwitches = ReadonlyMap<number, readonly number[]>
 export interface TopicPolicy extends RetentionRule {
   /** All that were given, by Kafka's names. */
   readonly configs: ReadonlyMap<string, string>
-  /** The part of `ADOPTABLE` that was set by TernMQ 0.6.0 or later. Older programs drop this list. */
+  /** The part of `ADOPTABLE` that was set by TernMQ 0.12.0 or later. Older programs drop this list. */
   readonly adopted: readonly string[]
   /** How much of its history in a bucket also stays on the disk. Undefined: the broker decides. */
   readonly localLimit: LocalLimit | undefined

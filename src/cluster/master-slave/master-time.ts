@@ -34,7 +34,7 @@ export class MasterTime {
   }
 
   /**
-   * @param status the master's `ReplicationStatus`. Before 0.4.0, it has no time
+   * @param status the master's `ReplicationStatus`. Before 0.12.0, it has no time
    * @param fromMs monotonic time of the request
    * @throws MqError badBody
    */

@@ -63,7 +63,7 @@ class Stage extends TestKafkaCluster {
     return this.catalogue.run(this.broker('a').catalogue.change(edit))
   }
 
-  /** Sets a share as release 0.8.0 does. */
+  /** Sets a share without numbering its queues, as an adoption or a drain does. */
   putUnnumbered(group: string, count: number): Promise<unknown> {
     const share = { group, read: count, write: count, perm: 6 }
     return this.edit((draft) =>
@@ -144,7 +144,7 @@ describe('partitions over groups', () => {
     assert.equal(String(fetchedRecords(fetched)[0]?.value), 'p5')
   })
 
-  it('show the queues from release 0.8.0 only with recorded numbers', async (t) => {
+  it('show the queues from an adoption or a drain only with recorded numbers', async (t) => {
     const stage = await Stage.of(t)
     await stage.put('a', 1, 'broker')
     await stage.putUnnumbered('b', 1)
@@ -177,7 +177,7 @@ describe('partitions over groups', () => {
     )
   })
 
-  it('are pinned by use that only the tables of a group show, as under release 0.8.0', async (t) => {
+  it('are pinned by use that only the tables of a group show, as before it has joined the catalogue', async (t) => {
     const stage = await Stage.of(t)
     await stage.put('a', 2, 'cluster')
     stage.stateOf('b').topicForms.table.set('T', true)

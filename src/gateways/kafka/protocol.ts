@@ -23,7 +23,7 @@ const settings = {
   kafkaExpireExistingGroups: dynamic(
     flag(
       false,
-      'whether kafkaGroupRetentionMs also applies to Kafka groups from before TernMQ 0.5, and to those that no Kafka client has created',
+      'whether kafkaGroupRetentionMs also applies to Kafka groups from before TernMQ 0.12.0, and to those that no Kafka client has created',
     ),
   ),
   kafkaGroupRetentionMs: dynamic(

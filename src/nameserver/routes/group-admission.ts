@@ -15,7 +15,7 @@ export function admitToGroup(
 ): string[] | undefined {
   const addresses = Object.values(holder.members)
   if (raftGroup === undefined) {
-    // members before 0.4.0 state no group. Without a newer one, nobody updates the holder's addresses
+    // members of 0.2.0 state no group. Without a newer one, nobody updates the holder's addresses
     const isGuarded = listed.some((member) => member.raftGroup === holder.id)
     const isJoining = brokerId !== MASTER_ID && topics.dataVersion.stateVersion === 0
     return isGuarded && !isJoining && !addresses.includes(brokerAddr) ? undefined : []

@@ -14,7 +14,7 @@ export interface RegisteredBroker {
   readonly direct?: DirectAddress | undefined
   /** See `ListedBroker`. */
   readonly startId?: string | undefined
-  /** Id of its Raft group. Only TernMQ 0.4.0 and newer state it. */
+  /** Id of its Raft group. Only TernMQ 0.12.0 and newer state it. */
   readonly raftGroup?: string | undefined
   readonly zoneName: string | undefined
   /** Undefined for brokers before 5.0, which do not support acting masters. */

@@ -104,7 +104,7 @@ export function isPortable(compression: BatchCompression, bytes: Buffer, content
 }
 
 /**
- * Checks new data that `inflated` has accepted. Stored batches of 0.6.0 may have any window.
+ * Checks new data that `inflated` has accepted.
  * @throws BatchFault invalid
  */
 export function checkZstdWindows(bytes: Buffer): void {

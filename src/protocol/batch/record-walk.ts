@@ -27,7 +27,7 @@ export class RecordWalk {
   #count = 0
   readonly #isStored: boolean
 
-  /** @param isStored allows the gaps of compaction, and the overlong varints that 0.6.0 accepts */
+  /** @param isStored allows the gaps of compaction, and skips the checks for overlong varints, which only new batches need */
   constructor(isStored = false) {
     this.#isStored = isStored
   }

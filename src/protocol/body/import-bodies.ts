@@ -22,7 +22,7 @@ export interface QueueProgress {
   readonly hasOthers: boolean
   /** End of the log when a topic of this name was last deleted, if its records can still be there. */
   readonly deletedEnd?: number | undefined
-  /** The earlier timers that are due up to this time are gone. Brokers before 0.5.0 still deliver later ones. */
+  /** The earlier timers that are due up to this time are gone. Brokers before 0.12.0 still deliver later ones. */
   readonly deletedMs?: number | undefined
 }
 

@@ -111,7 +111,7 @@ export interface RaftStatus {
   readonly recentElectionCount: number
   /** All members, by name, including this one. */
   readonly members: readonly MemberStatus[]
-  /** These three are about the member that reports. Releases before 0.4.0 lack them. */
+  /** These three are about the member that reports. Releases before 0.12.0 lack them. */
   readonly lineage?: GroupLineage | undefined
   readonly store?: StoreStanding | undefined
   /** Whether another group has the name. */
@@ -136,7 +136,7 @@ export interface ReplicationStatus {
   readonly formerReplicas?: readonly string[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
-  /** The stored number of replicas of a master or leader, with itself. Undefined before 0.4.0. */
+  /** The stored number of replicas of a master or leader, with itself. Undefined before 0.12.0. */
   readonly replicaCount?: number
   /** Whether this master may have lost the end of its log, and waits for its slaves. */
   readonly isEndOpen?: boolean

@@ -32,7 +32,7 @@ export interface TopicReport {
   readonly messages: number | undefined
   /** Only if it has retained records: the number of their offsets, of which compaction may have emptied some. */
   readonly keptOffsets?: number | undefined
-  /** Bytes of its messages, and of deleted ones that still take space. Since TernMQ 0.6.0, as is the retention. */
+  /** Bytes of its messages, and of deleted ones that still take space. Since TernMQ 0.12.0, as is the retention. */
   readonly sizeBytes?: number | undefined
   readonly deadBytes?: number | undefined
   /** Only with a bucket: the part of `sizeBytes` that is not on the disk. */

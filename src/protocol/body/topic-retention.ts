@@ -38,7 +38,7 @@ export function encodeAdoptions(adoptions: readonly Adoption[]): Buffer {
 }
 
 /**
- * Brokers before TernMQ 0.6.0 send no body.
+ * Brokers before TernMQ 0.12.0 send no body.
  * @throws MqError badBody
  */
 export function decodeAdoptions(body: Buffer): Adoption[] {

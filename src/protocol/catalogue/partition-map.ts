@@ -40,7 +40,7 @@ export function hasQueue(entry: TopicEntry, { group, queueId }: Place): boolean 
   return share !== undefined && queueId < queueCountOf(share)
 }
 
-/** The partitions whose numbers are settled. Release 0.8.0 adds queues without numbering them. */
+/** The partitions whose numbers are settled. An adoption or a drain adds queues without numbering them. */
 export function runsOf({ partitions, shares }: TopicEntry): readonly PartitionRun[] {
   const first = shares[0] as Share
   return partitions ?? [{ group: first.group, firstQueue: 0, count: queueCountOf(first) }]

@@ -41,7 +41,7 @@ export function reasonProperties(cause: DeadLetterCause, text?: string): [string
   return pairs
 }
 
-/** Reads why a message is a dead letter. RocketMQ and releases before 0.5.0 store no cause. */
+/** Reads why a message is a dead letter. RocketMQ and releases before 0.12.0 store no cause. */
 export function reasonOf(properties: ReadonlyMap<string, string>): {
   cause: DeadLetterCause | 'unknown'
   reason: string | undefined

@@ -25,7 +25,7 @@ export interface GroupFeatures {
   readonly used: readonly string[]
 }
 
-/** A group of RocketMQ, or of TernMQ before 0.3.0. */
+/** A group of RocketMQ, or of TernMQ before 0.12.0. */
 export const FIRST_LEVEL: GroupFeatures = { level: 1, levelMin: 1, format: 1, used: [] }
 
 /**

@@ -45,7 +45,7 @@ export function readLineage(fields: JsonFields): GroupLineage {
   }
 }
 
-/** Reads the field `lineage`, which releases before 0.4.0 lack. */
+/** Reads the field `lineage`, which releases before 0.12.0 lack. */
 export function lineageIn(fields: JsonFields): GroupLineage | undefined {
   const lineage = fields.optionalObject('lineage')
   return lineage && readLineage(lineage)

@@ -4,7 +4,7 @@ import { MqError } from '../../base/errors.ts'
 export const TOPIC_LENGTH_MAX = 249
 export const RETRY_TOPIC_LENGTH_MAX = 512
 
-/** The same limits in RocketMQ, and in TernMQ up to 0.4. */
+/** The same limits in RocketMQ, and in TernMQ up to 0.2.0. */
 const SHORT_TOPIC_LENGTH_MAX = 127
 const SHORT_RETRY_TOPIC_LENGTH_MAX = 255
 
@@ -100,7 +100,7 @@ export function checkTopic(topic: string): void {
   checkName('topic', topic, isOfGroup ? RETRY_TOPIC_LENGTH_MAX : TOPIC_LENGTH_MAX)
 }
 
-/** Whether RocketMQ and TernMQ 0.4 refuse a topic name because of its length. */
+/** Whether RocketMQ and TernMQ 0.2.0 refuse a topic name because of its length. */
 export function isLongTopic(topic: string): boolean {
   const isOfGroup = isRetryTopic(topic) || isDlqTopic(topic)
   return topic.length > (isOfGroup ? SHORT_RETRY_TOPIC_LENGTH_MAX : SHORT_TOPIC_LENGTH_MAX)

@@ -24,7 +24,7 @@ export interface RepairParts {
 /** Continues `LogDamage.problem`. */
 export function awaiting(replicas: string): string {
   return (
-    `it waits for a copy from ${replicas}. Start all replicas, with TernMQ 0.4.0 or later. ` +
+    `it waits for a copy from ${replicas}. Start all replicas, with TernMQ 0.12.0 or later. ` +
     'To skip the damaged messages instead, set waitForAbsentReplicas=false at this broker'
   )
 }

@@ -68,7 +68,7 @@ export interface Member {
   readonly brokerId: number
   /** `host:port` for clients. */
   readonly address: string
-  /** See `Replication`. Undefined before 0.4.0. */
+  /** See `Replication`. Undefined before 0.12.0. */
   readonly replicaId?: string | undefined
   readonly processId: number
   readonly release: Release
@@ -82,7 +82,7 @@ export interface SlaveHello extends Member {
   readonly lastRecord: RecordMark | undefined
   /** Whether it may lack the ends of queues whose messages had all expired when it began. */
   readonly wantsExpired?: boolean
-  /** The clock of its machine. Undefined before 0.4.0. */
+  /** The clock of its machine. Undefined before 0.12.0. */
   readonly machineMs?: number | undefined
   readonly nonce: string
 }
@@ -232,7 +232,7 @@ export function decodeFeatures(content: Buffer): GroupFeatures {
 export interface KnownReplicas {
   /** `host:port` of all brokers that have had a copy of its log. */
   readonly replicas: readonly string[]
-  /** The stored number of replicas. Undefined before 0.4.0. */
+  /** The stored number of replicas. Undefined before 0.12.0. */
   readonly count: number | undefined
 }
 

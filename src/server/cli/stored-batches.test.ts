@@ -72,7 +72,7 @@ describe('a batch that is read without its queue', () => {
 })
 
 describe('a deleted record', () => {
-  it('is shown only as a master of 0.6.0 asks for it: at the end of the log of a slave', async (t) => {
+  it('is shown only as a master of 0.2.0 asks for it: at the end of the log of a slave', async (t) => {
     const gateway = await TestGateway.open()
     t.after(() => gateway.close())
     const { broker } = await withBatch(gateway.test)

@@ -68,7 +68,7 @@ export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
  *     topicCrc:int32  queueId:int32  queueOffset:int64            lastRecordAt:int64
  *     topicCrc:int32  queueId:int32  0:int32  topicMurmur2:int32  -1:int64
  *
- * The key is topicCrc, queueId and topicMurmur2. Releases before 0.4.0 write only the first half. They read the
+ * The key is topicCrc, queueId and topicMurmur2. Releases before 0.12.0 write only the first half. They read the
  * second half as the row of an expired record, and drop it.
  *
  * A row stays valid after a kill: queues only grow, and if the log was cut, it has no such record.

@@ -17,7 +17,7 @@ export interface AgesNote {
    * next one, by the start offset of the former. For the newest file: until the note was made.
    */
   readonly forwardMs: ReadonlyMap<number, number>
-  /** Programs before 0.6.0 drop it. */
+  /** Programs before 0.12.0 drop it. */
   readonly storeTime?: StoreTimeNote
 }
 

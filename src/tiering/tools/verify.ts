@@ -46,7 +46,7 @@ export async function verifyTier(job: Job, order: VerifyOrder): Promise<Verified
   return sideBySide(folders, 1, (folder) => new Verification(folder, job, order).run())
 }
 
-/** A missing spare is no fault: older programs wrote none, and a sweep writes it. */
+/** A missing spare is no fault: a sweep writes it. */
 async function spareFaultsIn({ bucket, sizes }: Objects, published: Published): Promise<string[]> {
   const keys = [...new Set(spareKeysOf(published))].filter((key) => sizes.has(key))
   const faults = await sideBySide(keys, DOWNLOADS, async (key) => {

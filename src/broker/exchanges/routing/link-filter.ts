@@ -19,7 +19,7 @@ export function checkFilter(table: Table): void {
   if (selector instanceof MqError) throw unmet(`invalid ${SELECTOR_ARGUMENT}: ${selector.message}`)
 }
 
-/** An older release has stored any argument. An invalid one stays without effect. */
+/** Returns the filter of a binding whose arguments have passed `checkFilter`. */
 export function filterOf({
   [SELECTOR_ARGUMENT]: text,
   [NO_LOCAL_ARGUMENT]: origin,

@@ -24,7 +24,7 @@ export interface StoredKafkaGroup {
   readonly sessionMs: number
   /** Its members and their assignments, in base64. Only the gateway reads them. */
   readonly members: string
-  /** Set if a Kafka client has created it. Programs before 0.5.0 drop this and the next fields, and the group then stays. */
+  /** Set if a Kafka client has created it. Programs before 0.12.0 drop this and the next fields, and the group then stays. */
   readonly expires?: true | undefined
   /** When it was first found unused, and a digest of its offsets at that time. */
   readonly idleSinceMs?: number | undefined

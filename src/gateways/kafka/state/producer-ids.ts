@@ -18,7 +18,7 @@ const UNNOTED_MIN = 2 ** 52 + 2 ** 50
 
 const KEY = 'ids'
 
-/** The reservation of the last `retire`, with its exceptions. TernMQ 0.3 drops them, and so retires all. */
+/** The reservation of the last `retire`, with its exceptions. TernMQ 0.2.0 drops them, and so retires all. */
 const SPARED_KEY = 'spared'
 
 /** The id of the cluster is in the key of a row: older releases keep unknown keys, but no unknown fields or tables. */

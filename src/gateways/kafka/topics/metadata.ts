@@ -232,7 +232,7 @@ class TopicLists {
     return entries
   }
 
-  /** Finds the leaders, and has queues numbered that an adoption, a drain or release 0.8.0 has added. */
+  /** Finds the leaders, and has queues numbered that an adoption or a drain has added. */
   async #prepare(stored: readonly string[], slices: WorkSlices): Promise<void> {
     const { broker, cluster } = this.#parts
     await cluster.lookUp?.(stored)

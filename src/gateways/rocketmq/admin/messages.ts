@@ -29,7 +29,7 @@ export function messageHandlers(broker: Broker, senders: Senders): HandlerFamily
   return {
     [RequestCode.VIEW_MESSAGE_BY_ID]: (request) => {
       const offset = request.integer('offset')
-      // a starting master of 0.6.0 asks for the last record of its slave, and knows no stamp
+      // a starting master of 0.2.0 asks for the last record of its slave, and knows no stamp
       const mayBeMaster =
         broker.role.isSlave && !broker.settings.isRaftMember && !request.optionalText('topic')
       const body = messages.at(offset) ?? (mayBeMaster ? messages.lastAt(offset) : undefined)

@@ -85,7 +85,7 @@ export function topicHandlers(broker: Broker, senders: Senders): HandlerFamily {
     }),
     [RequestCode.DELETE_TOPIC_IN_BROKER]: (request) => {
       if (broker.role.isSlave) return ignoredChange('topics')
-      // ternmq before 0.8.0 calls the NameServers also after a deletion at one broker, if it sees no other
+      // ternmq before 0.12.0 calls the NameServers also after a deletion at one broker, if it sees no other
       const scope = scopeOf(request) ?? (request.language === CLIENT_LANGUAGE ? 'broker' : undefined)
       return changeResponse(broker, admin.delete(request.text('topic'), scope))
     },

@@ -14,7 +14,7 @@ import { portsJson, type ReportedPorts, readPorts } from './reported-ports.ts'
  */
 const STANDINGS = ['new', 'running', 'paused', 'damaged'] as const
 
-/** The clock and the disk of a member. Releases before 0.4.0 report neither. */
+/** The clock and the disk of a member. Releases before 0.12.0 report neither. */
 export interface MemberHealthReport {
   readonly clock?: ReportedClock | undefined
   /** See `SyncTimes.typicalMs`. */
@@ -30,7 +30,7 @@ export interface MemberReport extends MemberHealthReport {
   readonly address: string
   /** Its ports for the other protocols. */
   readonly ports: ReportedPorts
-  /** Whether it stops, so that the leader must drain its proxied connections. Releases before 0.7.0 omit and ignore it. */
+  /** Whether it stops, so that the leader must drain its proxied connections. Releases before 0.12.0 omit and ignore it. */
   readonly needsDrain?: boolean | undefined
   readonly processId: number
   /** What is wrong with it, and what to do. Empty if nothing is. */
@@ -40,7 +40,7 @@ export interface MemberReport extends MemberHealthReport {
   /** The names in its preferredLeaderId. */
   readonly preferred: readonly string[]
   readonly features: GroupFeatures
-  /** Also known while it is `paused` or `damaged`. Undefined before 0.4.0. */
+  /** Also known while it is `paused` or `damaged`. Undefined before 0.12.0. */
   readonly lineage?: GroupLineage | undefined
   /** Whether its store has topics or groups. */
   readonly hasTables: boolean
@@ -59,7 +59,7 @@ export interface MemberReport extends MemberHealthReport {
   readonly node: number
   readonly term: number
   readonly last: LogPosition
-  /** The last entry that it has applied. Releases before 0.4.0 do not tell, and cannot compare logs. */
+  /** The last entry that it has applied. Releases before 0.12.0 do not tell, and cannot compare logs. */
   readonly committed?: EntryEnd | undefined
   readonly roster: Roster
   /** Whether the engine has made it the leader. */
@@ -137,7 +137,7 @@ export function isOfOtherGroup(report: MemberReport | undefined, id: string): bo
 }
 
 export function encodeReport(report: MemberReport): Buffer {
-  // releases before 0.4.0 require `damagedAt`
+  // releases before 0.12.0 require `damagedAt`
   return Buffer.from(JSON.stringify(Object.assign({ damagedAt: -1 }, report, portsJson(report.ports))))
 }
 

@@ -11,7 +11,7 @@ export interface ReportedClock {
   readonly echoes: readonly { readonly name: string; readonly monoMs: number }[]
 }
 
-/** @returns undefined for a member of a release before 0.4.0 */
+/** @returns undefined for a member of a release before 0.12.0 */
 export function readClock(report: JsonFields): ReportedClock | undefined {
   const fields = report.optionalObject('clock')
   return (
