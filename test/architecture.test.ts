@@ -247,6 +247,14 @@ interface Source {
 
 const sources = filesBelow('src').map(readSource)
 
+/** `0.7.0` anywhere but in an IP address, and `0.7` after a word that makes it a version of TernMQ. */
+const VERSION =
+  /(?<![\w.])0\.\d+\.\d+(?!\.?\d)|(?<=\b(?:TernMQ|ternmq`?|[Rr]eleases?|back\sto)(?: [a-z]+)?(?:\s(?:before|from|since|up to))?\s)0\.\d+(?!\.?\d)/g
+
+/** Other software whose version begins with 0, by the text before that version. */
+const OTHER_VERSIONS =
+  /(`librocketmq` 1\.2\) \| |OpenTelemetry Collector |text format |text\/plain; version=)[\d.]+/g
+
 describe('the source code', () => {
   it('has the layers of the table, each with references to the layers that it may import', () => {
     const found = new Set(sources.map(({ layer }) => layer))
@@ -388,6 +396,26 @@ describe('the source code', () => {
     }
   })
 
+  it('names only released versions of TernMQ, as does the manual', () => {
+    const read = (path: string): string => readFileSync(join(root, path), 'utf8')
+    const released = [...read('CHANGELOG.md').matchAll(/^## \[(.*?)\]/gm)].map(([, version]) => version)
+    assert.deepEqual(released.slice(-3), ['0.12.0', '0.2.0', '0.1.0'])
+    const pages = [
+      ...readdirSync(root).filter((name) => name.endsWith('.md')),
+      ...filesBelow('docs', '.md').filter((path) => !/^docs\/(decisions|api)\//.test(path)),
+    ]
+    const files = [
+      ...sources.filter(({ path }) => !isTest(path)),
+      ...pages.map((path) => ({ path, text: read(path) })),
+    ]
+    const wrong = files.flatMap(({ path, text }) =>
+      [...text.replace(OTHER_VERSIONS, '').matchAll(VERSION)]
+        .filter(([version]) => !released.includes(version))
+        .map(([version]) => `${path}: ${version}`),
+    )
+    assert.deepEqual(wrong, [])
+  })
+
   it('prints its largest files and functions', (t) => {
     const files = sources
       .filter(({ path }) => !isTest(path))
@@ -405,9 +433,9 @@ function findRoot(from: string): string {
   return existsSync(join(from, 'package.json')) ? from : findRoot(dirname(from))
 }
 
-function filesBelow(folder: string): string[] {
+function filesBelow(folder: string, ending = '.ts'): string[] {
   return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts'))
+    .filter((name) => name.endsWith(ending))
     .map((name) => join(folder, name).replaceAll('\\', '/'))
     .sort()
 }

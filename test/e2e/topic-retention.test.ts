@@ -28,7 +28,7 @@ it('commands set, show and adopt the retention of topics', async (t) => {
     /their messages: orders/,
   )
   assert.match(await outOf('cluster upgrade --dry-run'), /orders on .*1 GiB\/queue; deletes 0 messages/)
-  assert.equal(broker.store.features.state.level, 4)
+  assert.equal(broker.store.features.state.level, 1)
   await cli.json('cluster', 'upgrade', '--yes')
   assert.equal(broker.policies.of('orders').retentionBytes, 2 ** 30)
 

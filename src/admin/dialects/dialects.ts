@@ -99,7 +99,7 @@ async function addressesOf(cluster: Cluster, topic: string | undefined): Promise
   }
 }
 
-/** TernMQ 0.2 tells only of its Kafka port, and only with a right to the cluster. */
+/** TernMQ 0.2.0 tells only of its Kafka port, and only with a right to the cluster. */
 async function earlierProtocolsAt(cluster: Cluster, address: string): Promise<string[] | undefined> {
   try {
     const { body } = await cluster.broker(address, RequestCode.TERN_GET_KAFKA_NODES)
