@@ -1,9 +1,13 @@
 import { messageOf } from '#ternmq/base/errors.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/cluster/raft/running-member.ts'
+import { FIRST_LEVEL } from '#ternmq/protocol/model/group-features.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
+import { writeStoreFormat } from '#ternmq/store/store-format.ts'
+import { STORE } from '../declared-files.ts'
 import { type Crash, Machine, type World } from '../machine/machine.ts'
+import { flags } from './server-flags.ts'
 
 const PROCESS_ID = 1
 
@@ -39,6 +43,11 @@ export class ServerMachine extends Machine {
     this.#onStart = options.onStart ?? (() => undefined)
     this.#onServing = options.onServing ?? (() => undefined)
     this.#flags = { bindAddress: address, ...options.flags }
+    if (world.isOld && options.part !== 'namesrv') {
+      this.disk.mkdirSync(`${STORE}ternmq`)
+      for (const dir of ['/', STORE]) this.disk.syncDirSync(dir)
+      writeStoreFormat(this.disk, flags.storePathRootDir, FIRST_LEVEL)
+    }
   }
 
   /** Starts the server, and tries again until it is ready or the process is killed. */

@@ -70,8 +70,8 @@ export class KafkaSchedule {
     })
     const network = new SimulatedNetwork(clock, random.fork('network'))
     // without segments and whole batches
-    const level = seed % 5 === 4 ? 4 : undefined
-    const world = { clock, level, log, network, random: random.fork('machines') }
+    const isOld = seed % 5 === 4
+    const world = { clock, isOld, log, network, random: random.fork('machines') }
     const namesrv = `${NAMESRV}:9876`
     const more = {
       namesrvAddr: namesrv,

@@ -5,7 +5,6 @@ import type { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net
 import type { PowerLossOutcome } from '#ternmq/base/host/simulated/unsynced.ts'
 import type { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Host, Logger } from '#ternmq/base/host.ts'
-import { RELEASE } from '#ternmq/base/release.ts'
 import { noteNewPath } from '../declared-files.ts'
 import { labelledLog } from '../timed-log.ts'
 import { ProcessClock } from './process-clock.ts'
@@ -24,8 +23,8 @@ export interface World {
   readonly network: SimulatedNetwork
   readonly random: SeededRandom
   readonly log: Logger
-  /** The highest feature level of the programs. Default: the newest. */
-  readonly level?: number | undefined
+  /** Whether the first store of each broker has feature level 1, like one of 0.2.0 or RocketMQ. Default: false. */
+  readonly isOld?: boolean
   readonly bucketsOf?: (machine: Machine) => OpenBucket
 }
 
@@ -91,13 +90,12 @@ export class Machine {
   }
 
   #newHost(): Host {
-    const { bucketsOf, level = RELEASE.level, network, random, log } = this.#world
+    const { bucketsOf, network, random, log } = this.#world
     return {
       ...(bucketsOf && { openBucket: bucketsOf(this) }),
       clock: this.clock,
       disk: this.disk,
       log: labelledLog(log, () => ({ on: this.address })),
-      release: { ...RELEASE, level },
       memoryBytes: 1024 ** 3,
       bootId: String(this.#powerLosses),
       net: new ProcessNet(network.net(this.address), this.process),

@@ -93,7 +93,7 @@ export class RaftSchedule {
       network: new SimulatedNetwork(clock, random.fork('network')),
       random: random.fork('machines'),
       // without segments
-      level: seed % 5 === 4 ? 4 : undefined,
+      isOld: seed % 5 === 4,
     }
     const namesrv = `${NAMESRV}:9876`
     this.#random = random

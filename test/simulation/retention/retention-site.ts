@@ -1,12 +1,10 @@
+import { RELEASE } from '#ternmq/base/release.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
-import { FIRST_LEVEL } from '#ternmq/protocol/model/group-features.ts'
-import { writeStoreFormat } from '#ternmq/store/store-format.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/gateways/kafka/gateway-code.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
-import { STORE } from '../declared-files.ts'
 import { KAFKA_PORT } from '../kafka/kafka-link.ts'
 import { Machine, type World } from '../machine/machine.ts'
 import { LeaderLink, type LinkParts, type Seat } from './leader-link.ts'
@@ -20,7 +18,7 @@ export interface SitePlan {
   readonly capacityBytes: number
   /** Whether log files expire at once. */
   readonly isExpiring: boolean
-  /** Whether it begins at level 4, where records are carried. */
+  /** Whether it begins at level 1, where records are carried. */
   readonly isOld: boolean
   /** Another address for a single broker. */
   readonly host?: string
@@ -39,7 +37,7 @@ export class RetentionSite {
   readonly #operator: LeaderLink
 
   constructor(world: World, plan: SitePlan) {
-    const { capacityBytes, isExpiring, isOld, shape } = plan
+    const { capacityBytes, isExpiring, shape } = plan
     const shared = {
       ...{ ...flags, ...loadSettings, namesrvAddr: `${NAMESRV}:9876`, kafkaListenPort: String(KAFKA_PORT) },
       ...{
@@ -52,17 +50,12 @@ export class RetentionSite {
     this.namesrv = new ServerMachine(world, NAMESRV, { part: 'namesrv', flags, capacityBytes })
     this.machines = HOSTS.slice(0, SHAPES.indexOf(shape) + 1).map(
       (host, index) =>
-        new ServerMachine(world, plan.host ?? host, {
+        new ServerMachine({ ...world, isOld: plan.isOld }, plan.host ?? host, {
           part: 'broker',
           capacityBytes,
           flags: { ...shared, ...roleOf(shape, index) },
         }),
     )
-    for (const { disk } of isOld ? this.machines : []) {
-      disk.mkdirSync(`${STORE}ternmq`)
-      for (const dir of ['/', STORE]) disk.syncDirSync(dir)
-      writeStoreFormat(disk, flags.storePathRootDir, { ...FIRST_LEVEL, level: 4 })
-    }
     const { host } = new Machine(world, '127.0.0.2', capacityBytes)
     this.access = { host, leader: async () => this.leading && seatOf(this.leading) }
     this.#operator = new LeaderLink(this.access)
@@ -106,7 +99,7 @@ export class RetentionSite {
 
   upgrade(): Promise<string | undefined> {
     return this.#command(this.leading, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
-      level: '5',
+      level: String(RELEASE.level),
       adoptsRetention: 'true',
     })
   }
