@@ -1,0 +1,103 @@
+import assert from 'node:assert/strict'
+import { existsSync, readdirSync } from 'node:fs'
+import { describe, it } from 'node:test'
+import { sourceOf } from './summary.ts'
+import {
+  chooseTests,
+  FURTHER_NAMES,
+  GATEWAY_TESTS,
+  named,
+  PROTOCOL_TESTS,
+  TEXT_TESTS,
+} from './test-choice.ts'
+
+const TESTS = [
+  'bench/soak/result.test.ts',
+  'src/admin/table.test.ts',
+  'src/broker/retry/retry.test.ts',
+  'src/gateways/amqp/limits.test.ts',
+  'src/gateways/amqp10/links.test.ts',
+  'src/modules/mqtt/model/wills.test.ts',
+  'test/e2e/amqp-topics.test.ts',
+  'test/e2e/jms-ports.test.ts',
+  'test/e2e/mqtt/wills.test.ts',
+  'test/e2e/queue-verbs.test.ts',
+  'test/e2e/retry.test.ts',
+  'test/reference-docs.test.ts',
+]
+
+/** The tests for a path, without those for any change. */
+function chosen(path: string, tests = TESTS): readonly string[] | undefined {
+  return chooseTests([path], tests)[0]?.files
+}
+
+describe('the tests of a change', () => {
+  const cases = {
+    'src/gateways/amqp/codec/frame.ts': ['src/gateways/amqp/limits.test.ts', 'test/e2e/amqp-topics.test.ts'],
+    'src/gateways/amqp10': ['src/gateways/amqp10/links.test.ts', 'test/e2e/jms-ports.test.ts'],
+    'src/gateways/rocketmq/send.ts': ['test/e2e/retry.test.ts'],
+    'src/modules/mqtt/module.ts': ['src/modules/mqtt/model/wills.test.ts', 'test/e2e/mqtt/wills.test.ts'],
+    'src/admin/verbs/queue.ts': ['src/admin/table.test.ts', 'test/e2e/queue-verbs.test.ts'],
+    'src/gateways/amqp/README.md': ['test/reference-docs.test.ts'],
+    'test/e2e/mqtt/client.ts': ['test/e2e/mqtt/wills.test.ts'],
+    'bench/soak/probe.ts': ['bench/soak/result.test.ts'],
+    'test/kafka/run.mjs': [],
+    'test/e2e/deleted.test.ts': [],
+  }
+  for (const [path, files] of Object.entries(cases))
+    it(`are chosen by name for ${path}`, () => assert.deepEqual(chosen(path), files))
+
+  it('are all unit tests and one file per protocol below the gateways, also for a new layer', () => {
+    const files = [...TESTS.slice(1, 6), 'test/e2e/amqp-topics.test.ts', 'test/e2e/jms-ports.test.ts']
+    for (const path of ['src/store/log.ts', 'src/gateways/contract/port.ts', 'src/new/a.ts', 'package.json'])
+      assert.deepEqual(chosen(path), files, path)
+  })
+
+  it('include the sweeps of a changed test file, and each reason once', () => {
+    const choices = chooseTests(['test/e2e/retry.test.ts', 'src/admin/a.ts', 'src/admin/b.ts'], TESTS)
+    assert.deepEqual(
+      choices.map(({ files, hasSweeps = false }) => [files[0], hasSweeps]),
+      [
+        ['test/e2e/retry.test.ts', true],
+        ['src/admin/table.test.ts', false],
+        ['test/reference-docs.test.ts', false],
+      ],
+    )
+  })
+})
+
+describe('the rules that choose tests', () => {
+  const tests = readdirSync('dist', { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.test.js') && !name.includes('.sweep.'))
+    .map((name) => sourceOf(`dist/${name}`))
+  const outside = tests.filter((test) => test.startsWith('test/'))
+  const protocols = ['src/gateways', 'src/modules']
+    .filter((parent) => existsSync(parent))
+    .flatMap((parent) => readdirSync(parent).map((name) => `${parent}/${name}`))
+
+  it('name only tests and folders that exist', () => {
+    const names = [...PROTOCOL_TESTS, ...GATEWAY_TESTS, ...TEXT_TESTS]
+    const further = Object.values(FURTHER_NAMES).flat()
+    const isMissing = (name: string): boolean =>
+      named(names.includes(name) ? outside : tests, [name]).length === 0
+    assert.deepEqual([...names, ...further].filter(isMissing), [])
+    const isFolder = (name: string): boolean =>
+      existsSync(`src/${name}`) || protocols.some((folder) => folder.endsWith(`/${name}`))
+    assert.deepEqual(
+      Object.keys(FURTHER_NAMES).filter((name) => !isFolder(name)),
+      [],
+    )
+  })
+
+  it('choose unit tests and end-to-end tests for each protocol', () => {
+    assert.ok(protocols.length > 0)
+    for (const folder of protocols) {
+      const files = chosen(`${folder}/a.ts`, tests) ?? []
+      for (const start of [`${folder}/`, 'test/e2e/'])
+        assert.ok(
+          files.some((file) => file.startsWith(start)),
+          `no test in ${start} for ${folder}`,
+        )
+    }
+  })
+})
