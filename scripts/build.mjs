@@ -30,7 +30,8 @@ const bundled = ['page', 'program', 'entry-points', 'types']
 const pageStamp = hashOf([...settings, 'scripts/bundle-page.mjs', ...filesIn('dashboard', /\.\w+$/)])
 const stamp = `${hashOf(settings)}\n${hashOf([...sourceFiles(), ...filesIn('engine', /\.wasm$/)])}\n${pageStamp}`
 const last = stampIn(STAMP)
-if (last !== stamp) {
+// .ci/run builds once. Its steps run side by side and on several versions of Node.js, so none may build again.
+if (last !== stamp && process.env.CI_BUILT !== process.cwd()) {
   process.stderr.write('Building TernMQ. This can take a minute.\n')
   rmSync(STAMP, { force: true })
   // the compiler does not see all changes of settings

@@ -1,58 +1,71 @@
-// `npm run test:browser`, `test:crash` and `test:faults`. A first word chooses another suite of the
-// same kind.
+// Runs a suite that is a program of its own: `npm run suite -- NAME [options]`, which is also `npm run test:NAME`.
+// It builds first, and starts the program with the reporter that prints `N passed, N failed`.
 import { spawnSync } from 'node:child_process'
 import { runProgram } from './run-program.mjs'
 
-/** By kind and suite: the program to run. */
-const suites = {
-  browser: { '': 'dist/test/browser/run.js' },
-  crash: { '': 'dist/test/crash/run.js', replication: 'dist/test/crash/replication/run.js' },
-  monitoring: { '': 'dist/test/monitoring/run.js' },
-  tiering: { '': 'dist/test/tiering/run.js' },
-  deploy: { '': 'dist/test/deploy/run.js' },
-  faults: {
-    '': 'dist/test/faults/run.js',
-    simulation: 'dist/test/simulation/run.js',
-    engine: 'dist/test/engine/run.js',
-    h2spec: 'dist/test/h2spec/run.js',
-    cluster: 'dist/test/faults/cluster/run.js',
-  },
+/** The program of each suite. A name of two words is also `npm run test:FIRST -- SECOND`. */
+const SUITES = {
+  interop: 'test/interop/run.mjs',
+  addresses: 'test/interop/mapped.mjs',
+  kafka: 'test/kafka/run.mjs',
+  amqp: 'test/amqp/run.mjs',
+  mqtt: 'test/mqtt/run.mjs',
+  jms: 'test/jms/run.mjs',
+  connectors: 'test/connectors/run.mjs',
+  crash: 'dist/test/crash/run.js',
+  'crash loss': 'test/crash/loss.mjs',
+  'crash replication': 'dist/test/crash/replication/run.js',
+  faults: 'dist/test/faults/run.js',
+  'faults cluster': 'dist/test/faults/cluster/run.js',
+  'faults engine': 'dist/test/engine/run.js',
+  'faults h2spec': 'dist/test/h2spec/run.js',
+  'faults simulation': 'dist/test/simulation/run.js',
+  tiering: 'dist/test/tiering/run.js',
+  upgrade: 'dist/test/upgrade/run.js',
+  monitoring: 'dist/test/monitoring/run.js',
+  browser: 'dist/test/browser/run.js',
+  terminal: 'test/terminal/run.mjs',
+  mcp: 'test/mcp/run.mjs',
+  deploy: 'dist/test/deploy/run.js',
+  executable: 'dist/test/executable/run.js',
+  packed: 'scripts/packed.mjs',
+  examples: 'scripts/examples.mjs',
+  bench: 'scripts/bench.mjs',
 }
 
-const audit = ['test/interop/run.mjs', '--only', 'sdk', '--check', 'kill-audit,loss-audit']
+/** Node.js 24 with these flags simulates with a third less CPU time than 20. A seed gives the same schedule on both. */
+const SIMULATION_FLAGS = [
+  ...['--no-turbofan', '--no-flush-bytecode', '--single-threaded-gc'],
+  ...['--initial-old-space-size=512', '--max-semi-space-size=32'],
+]
 
-const [kind, ...words] = process.argv.slice(2)
-const name = words[0] === undefined || words[0].startsWith('-') ? '' : words.shift()
-if (kind === 'crash' && name === 'loss') runAudit()
-else if (Object.hasOwn(suites[kind], name)) {
-  const help = ['npm', 'run', `test:${kind}`, '--', ...(name === '' ? [] : [name]), '--help'].join(' ')
-  await runProgram({ file: suites[kind][name], args: words, help })
-} else {
-  const others = [...Object.keys(suites[kind]), ...(kind === 'crash' ? ['loss'] : [])].filter(Boolean)
-  process.stderr.write(
-    `There is no suite ${name}. Suites: ${others.join(', ')}; without a name, the default one.\n`,
-  )
+const REPORTER = '--test-reporter=./dist/test/harness/reporter.js'
+
+const words = process.argv.slice(2)
+const [first = '--help', second = '-'] = words
+const hasParts = Object.keys(SUITES).some((each) => each.startsWith(`${first} `))
+const name = hasParts && !second.startsWith('-') ? `${first} ${second}` : first
+const usage = `npm run suite -- NAME [options]. A suite prints its options with --help.
+Suites: ${Object.keys(SUITES).join(', ')}\n`
+
+if (name === '--help') process.stdout.write(usage)
+else if (!Object.hasOwn(SUITES, name)) {
+  process.stderr.write(`There is no suite ${name}.\n${usage}`)
   process.exitCode = 2
+} else if (process.execArgv.includes(REPORTER)) {
+  const args = words.slice(name.split(' ').length)
+  await runProgram({ file: SUITES[name], args, help: `npm run suite -- ${name} --help` })
+} else {
+  await import('./build.mjs')
+  startWithReporter()
 }
 
-/** Runs the audit with TernMQ, then with RocketMQ. */
-function runAudit() {
-  if (words.includes('--help')) {
-    process.stdout.write(
-      'npm run test:crash -- loss [options]\n' +
-        'Runs the audit of the client during crashes, with TernMQ and with RocketMQ.\n' +
-        'Options: --keep, and the others of npm run test:interop -- --help\n',
-    )
-    return
-  }
-  for (const target of ['ternmq', 'rocketmq']) {
-    const { status } = spawnSync(
-      process.execPath,
-      [...process.execArgv, ...audit, '--target', target, ...words],
-      {
-        stdio: 'inherit',
-      },
-    )
-    if (status !== 0) process.exitCode = status ?? 1
-  }
+/** Starts this program again, because node:test takes its reporter only from the command line. */
+function startWithReporter() {
+  const isTuned = name === 'faults simulation' && Number.parseInt(process.versions.node, 10) >= 24
+  const flags = [...process.execArgv, REPORTER, ...(isTuned ? SIMULATION_FLAGS : [])]
+  // Ctrl-C reaches the suite too. Wait until it has stopped its servers.
+  process.on('SIGINT', () => undefined)
+  const { status } = spawnSync(process.execPath, [...flags, ...process.argv.slice(1)], { stdio: 'inherit' })
+  process.exitCode = status ?? 1
 }
