@@ -7,7 +7,7 @@ import type { Logger } from '#ternmq/base/host.ts'
 import { runMatrix, SHORT_CELL_COUNT } from './matrix/matrix-run.ts'
 import { plantedBugs } from './planted/planted-bugs.ts'
 import { findPlantedBugs } from './planted/planted-run.ts'
-import type { ScheduleKind } from './schedule-kind.ts'
+import { type ScheduleKind, SHORT_COUNT_MIN } from './schedule-kind.ts'
 import { scheduleKind, scheduleKinds } from './schedule-kinds.ts'
 import { runOnThreads } from './schedule-threads.ts'
 import { type Failure, type Report, runSchedules } from './schedules.ts'
@@ -20,8 +20,9 @@ const PARTS = [...scheduleKinds.map(({ name }) => name), 'matrix', 'planted']
 const help = `npm run test:faults -- simulation [options]
   --only a,b     run only these parts
   --seed N       run only the schedule of this seed, and print the log; with --count, start with this seed
+  --from N       start each part with this seed instead of 0
   --count N      number of schedules per part, or of cells
-  --short        run fewer schedules, cells and planted bugs; CI does
+  --short        run fewer schedules and cells, and no planted bugs; CI does
   --first        end a part after its first failure
   --keep-going   run a part to its end, and list all seeds that have failed
   --threads N    number of threads for schedules. Default: one per core
@@ -31,6 +32,7 @@ const help = `npm run test:faults -- simulation [options]
   --bug TEXT     run only the planted bugs whose names contain this text
   --all          with --seed: also print each call that changes the disk
   --counts       print how often each event has happened
+  --hashes       print a hash of the events of each schedule; uses one thread
 
 ${scheduleKinds.map(({ name, about, count }) => `  ${name.padEnd(10)} ${about} (${count})`).join('\n')}
   matrix     each store file with each fault, at a replica in each role
@@ -39,8 +41,9 @@ ${scheduleKinds.map(({ name, about, count }) => `  ${name.padEnd(10)} ${about} (
 
 const { values } = parseArgs({
   options: {
-    only: { type: 'string', default: PARTS.join(',') },
+    only: { type: 'string' },
     seed: { type: 'string' },
+    from: { type: 'string' },
     count: { type: 'string' },
     short: { type: 'boolean', default: false },
     first: { type: 'boolean', default: false },
@@ -51,6 +54,7 @@ const { values } = parseArgs({
     bug: { type: 'string' },
     all: { type: 'boolean', default: false },
     counts: { type: 'boolean', default: false },
+    hashes: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
@@ -63,7 +67,8 @@ const printed: Logger = {
 }
 
 const failuresMax = values['keep-going'] ? Number.POSITIVE_INFINITY : values.first ? 1 : FAILURES_MAX
-const parts = values.only.split(',')
+const from = Number(values.seed ?? values.from ?? 0)
+const parts = values.only?.split(',') ?? PARTS.filter((name) => !values.short || name !== 'planted')
 const problem = problemOf(parts, values.bug)
 if (values.help) print(help)
 else if (problem === undefined) process.exitCode = await main()
@@ -76,6 +81,7 @@ else {
 function problemOf(names: readonly string[], bug = ''): string | undefined {
   for (const [option, min] of [
     ['seed', 0],
+    ['from', 0],
     ['count', 1],
     ['threads', 1],
   ] as const) {
@@ -107,12 +113,12 @@ async function main(): Promise<number> {
 }
 
 async function runPart(name: string): Promise<{ passed: number; failed: number }> {
-  if (name === 'planted') return findPlantedBugs(print, values.bug, values.short)
+  if (name === 'planted') return findPlantedBugs(print, values.bug)
   if (name !== 'matrix') return runKind(scheduleKind(name))
   const count = values.count ?? (values.short ? SHORT_CELL_COUNT : undefined)
   const failed = await runMatrix(print, {
     pattern: new RegExp(values.cell),
-    seed: Number(values.seed ?? 0),
+    seed: from,
     count: count === undefined ? undefined : Number(count),
     failuresMax,
     isListing: values.list,
@@ -147,12 +153,13 @@ async function runKind(kind: ScheduleKind): Promise<{ passed: number; failed: nu
 
 /** A single schedule runs on this thread with its log. Many run on all cores without logs. */
 function schedulesOf(kind: ScheduleKind, failed: (failure: Failure) => boolean): Promise<Report> {
-  const from = Number(values.seed ?? 0)
+  const ended = (seed: number, hash: string): void =>
+    values.hashes ? print(`hash ${kind.name} ${seed} ${hash}`) : undefined
   if (values.seed !== undefined && values.count === undefined)
-    return runSchedules(kind, { from, count: 1, step: 1 }, { failed, log: printed })
-  const count = Number(values.count ?? (values.short ? kind.shortCount : undefined) ?? kind.count)
-  const threads = Number(values.threads ?? availableParallelism())
+    return runSchedules(kind, { from, count: 1, step: 1 }, { failed, ended, log: printed })
+  const count = Number(values.count ?? (values.short ? (kind.shortCount ?? SHORT_COUNT_MIN) : kind.count))
+  const threads = values.hashes ? 1 : Number(values.threads ?? availableParallelism())
   // a thread would load the program again, for each planted bug
-  if (count === 1 || threads === 1) return runSchedules(kind, { from, count, step: 1 }, { failed })
+  if (count === 1 || threads === 1) return runSchedules(kind, { from, count, step: 1 }, { failed, ended })
   return runOnThreads(kind.name, { from, count }, { threads, failed })
 }

@@ -2,6 +2,9 @@ import type { Logger } from '#ternmq/base/host.ts'
 import type { Tally } from './tally.ts'
 import type { Trail } from './trail.ts'
 
+/** With `--short`, and so in CI, each kind runs at least this number of schedules. */
+export const SHORT_COUNT_MIN = 20
+
 /** Records of a schedule. */
 export interface Notes {
   readonly trail: Trail
@@ -16,7 +19,7 @@ export interface ScheduleKind {
   readonly about: string
   /** Number of schedules in a run. */
   readonly count: number
-  /** Number of schedules with `--short`. Default: `count`. */
+  /** Number of schedules with `--short`, if that is more than `SHORT_COUNT_MIN`. */
   readonly shortCount?: number
   /** Events that must happen at least once in a run. */
   readonly expected: readonly string[]

@@ -34,14 +34,19 @@ export const silent: Logger = {
   error: () => undefined,
 }
 
-/**
- * Runs schedules one after the other.
- * @param failed called for each failure; returns whether to continue
- */
+interface Observers {
+  /** Called for each failure. Returns whether to continue. */
+  readonly failed: (failure: Failure) => boolean
+  /** Called after each schedule, with the hash of its events. */
+  readonly ended?: (seed: number, hash: string) => void
+  readonly log?: Logger
+}
+
+/** Runs schedules one after the other. */
 export async function runSchedules(
   kind: ScheduleKind,
   seeds: Seeds,
-  { failed, log = silent }: { failed: (failure: Failure) => boolean; log?: Logger },
+  { failed, ended, log = silent }: Observers,
 ): Promise<Report> {
   const tally = new Tally()
   let count = 0
@@ -50,6 +55,7 @@ export async function runSchedules(
   while (count < seeds.count && hasOrder) {
     const seed = seeds.from + seeds.step * count++
     const first = await runOne(kind, seed, { tally, log })
+    ended?.(seed, first.sum)
     if (first.failure !== undefined) hasOrder = failed({ seed, text: first.failure })
     if (seed % TWICE_EVERY !== 0) continue
     twiceCount++

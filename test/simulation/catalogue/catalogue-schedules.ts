@@ -7,7 +7,6 @@ export const catalogueSchedules: ScheduleKind = {
   name: 'catalogue',
   about: 'groups that share topics and users',
   count: 200,
-  shortCount: 2,
   expected: ['edit confirmed', 'revocation confirmed', 'topic changed', 'topic deleted', 'send acknowledged'],
   rare: [
     ...['edit refused', 'edit unknown', 'revocation failed', 'late group', 'hand-over', 'drain ended'],
@@ -18,8 +17,8 @@ export const catalogueSchedules: ScheduleKind = {
 
 export const scaleSchedules: ScheduleKind = {
   name: 'scale',
-  about: 'the traffic of a catalogue; the seed is the number of groups, at least 20',
-  count: 1,
+  about: 'the traffic of a catalogue with 20 groups; a seed from 21 to 401 is the number of groups',
+  count: 20,
   expected: [],
-  run: (seed, notes) => new ScaleSchedule(Math.max(seed, 20), notes).run(),
+  run: (seed, notes) => new ScaleSchedule(seed, notes).run(),
 }

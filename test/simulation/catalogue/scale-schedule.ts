@@ -35,9 +35,9 @@ export class ScaleSchedule {
   readonly #site: JoinedGroups
   readonly #operator: Caller
 
-  constructor(count: number, notes: Notes) {
-    const random = new SeededRandom(`scale ${count}`)
-    this.#count = count
+  constructor(seed: number, notes: Notes) {
+    const random = new SeededRandom(`scale ${seed}`)
+    this.#count = seed > 20 && seed <= 401 ? seed : 20
     this.#notes = notes
     this.#network = new CountedNetwork(this.#clock, random.fork('network'))
     const world = {

@@ -10,7 +10,6 @@ export const grpcSchedules: ScheduleKind = {
   name: 'grpc',
   about: 'producers and consumers that speak gRPC, with one broker or a Raft group',
   count: 120,
-  shortCount: 4,
   expected: [
     ...Object.keys(sendKinds).map((kind) => `${kind} ok`),
     ...['transaction checked', 'slow handler of pushed', 'slow handler of popped'],

@@ -7,7 +7,6 @@ export const jmsSchedules: ScheduleKind = {
   name: 'jms',
   about: 'OpenWire clients with one broker, a master and its slave, or a Raft group',
   count: 300,
-  shortCount: 1,
   expected: [
     ...['send: ok', 'commit: ok', 'rollback', 'repeated send', 'replayed transaction', 'delayed send'],
     'crash at a request',

@@ -7,7 +7,6 @@ export const mqttSchedules: ScheduleKind = {
   name: 'mqtt',
   about: 'MQTT clients with one broker, a master and its slave, or a Raft group',
   count: 300,
-  shortCount: 3,
   expected: ['puback', 'pubcomp', 'will', 'message of a producer', ...SITE_EVENTS.expected],
   rare: SITE_EVENTS.rare,
   run: (seed, notes) => new MqttSchedule(seed, notes).run(),

@@ -18,8 +18,8 @@ export interface PlantedBug {
     | 'matrix'
   /** For `matrix`: the cells that must find it. */
   readonly cell?: string
-  /** Has found it before, and is tried first. After a change of the program, a search may have to find another. */
-  readonly seed: number
+  /** Is tried before the search, because it has found the bug before. A new bug needs none. */
+  readonly seed?: number
   /** Path below `dist/`. */
   readonly file: string
   /** Text to replace. It must occur exactly once in the file, otherwise the run fails. */
@@ -32,7 +32,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a file of the broker is undeclared',
     part: 'cluster',
-    seed: 0,
     file: 'broker/broker-files.js',
     find: '    BROKER_NAME_FILE,',
     replace: '',
@@ -48,7 +47,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'SYNC_FLUSH does not sync',
     part: 'store',
-    seed: 0,
     file: 'store/append/durability.js',
     find: 'end = await this.#log.datasync();',
     replace: 'end = this.#log.writtenEnd;',
@@ -64,7 +62,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'recovery removes the last record',
     part: 'store',
-    seed: 0,
     file: 'store/recovery/recovery.js',
     find: 'const { end } = walk;',
     replace:
@@ -97,7 +94,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a master does not wait for its slaves',
     part: 'replication',
-    seed: 0,
     file: 'replication/master/ha-master.js',
     find: 'this.#wait.stored(position, host.clock.monoMs());',
     replace: 'this.#wait.stored(position, host.clock.monoMs()); store.confirm(position);',
@@ -137,7 +133,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a slave is accepted without a comparison of its log',
     part: 'replication',
-    seed: 0,
     file: 'replication/master/admission.js',
     find: 'divergenceOf(hello, own) ?? ',
     replace: '',
@@ -186,7 +181,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a retry does not increase reconsumeTimes',
     part: 'cluster',
-    seed: 0,
     file: 'broker/retry/retry-rules.js',
     find: 'reconsumeTimes: reconsumeTimes + 1,',
     replace: 'reconsumeTimes,',
@@ -202,7 +196,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a rollback commits',
     part: 'cluster',
-    seed: 0,
     file: 'broker/transaction/transactions.js',
     find: "if (ending === 'COMMITTED')\n                    this.#commit(half);",
     replace: 'if (half) this.#commit(half);',
@@ -242,7 +235,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a transaction is checked once too often',
     part: 'cluster',
-    seed: 0,
     file: 'broker/transaction/transaction-table.js',
     find: 'checks >= rules.checksMax',
     replace: 'checks > rules.checksMax',
@@ -394,7 +386,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the new owner of a partition does not wait for pending offsets',
     part: 'kafka',
-    seed: 0,
     file: 'gateways/kafka/state/pending-offsets.js',
     find: 'return this.#listOf(group, queue) !== undefined;',
     replace: 'return false;',
@@ -427,7 +418,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'a repair does not write the fetched bytes',
     part: 'matrix',
     cell: 'master:commitlog/N:first:flipped',
-    seed: 0,
     file: 'store/damage/log-mender.js',
     find: 'log.overwrite(bytesIn(excerpt, range), range.from);',
     replace: ';',
@@ -436,7 +426,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'a repair brings back the messages of a deleted topic',
     part: 'matrix',
     cell: 'leader:commitlog/.*:old',
-    seed: 0,
     file: 'store/damage/log-mender.js',
     find: '(walk.record, isDeleted)',
     replace: '(walk.record, false)',
@@ -445,7 +434,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'an old copy of a table counts as an edit',
     part: 'matrix',
     cell: 'master:config/.*:old',
-    seed: 0,
     file: 'base/twin-verdict.js',
     find: 'twin.earlier.includes(sumOf(content)) ||',
     replace: '',
@@ -469,7 +457,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'queues ignore their stored marks',
     part: 'queues',
-    seed: 0,
     file: 'broker/queues/delivery/queue-cursor.js',
     find: 'Math.max(list.mark, doubtedEnd)',
     replace: 'doubtedEnd',
@@ -493,7 +480,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a restatement of the queues leaves out the bindings',
     part: 'queues',
-    seed: 0,
     file: 'broker/queues/journal/restater.js',
     find: 'changes.definition(each.kind, text);',
     replace: '',
@@ -501,7 +487,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'sorting drops a message that a queue has',
     part: 'queues',
-    seed: 0,
     file: 'broker/queues/space/queue-census.js',
     find: 'this.#messages.add(from, end)',
     replace: 'this.#messages.add(from + 1, end)',
@@ -525,7 +510,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'sorting leaves a shared body in the deleted log file',
     part: 'mqtt',
-    seed: 0,
     file: 'store/retention/file-sorter.js',
     find: 'keeper.completed(record)',
     replace: 'record',
@@ -549,7 +533,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the sequence numbers of OpenWire producers are only in memory',
     part: 'jms',
-    seed: 0,
     file: 'broker/jms/producer-marks.js',
     find: 'stored.set(producer, sequence)',
     replace: 'stored.all.set(producer, sequence)',

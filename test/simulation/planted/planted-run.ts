@@ -22,13 +22,11 @@ const isPart = (path: string): boolean =>
 
 /**
  * Puts each bug in a copy of the built program and runs the simulation that must find it.
- * @param isShort runs only the first bug of each part. The others must still fit the program
  * @returns how many bugs were found (`passed`) and not found (`failed`)
  */
 export async function findPlantedBugs(
   print: (line: string) => void,
   only = '',
-  isShort = false,
 ): Promise<{ passed: number; failed: number }> {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-planted-'))
   let passed = 0
@@ -42,9 +40,8 @@ export async function findPlantedBugs(
     symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'), 'junction')
     const bugs = plantedBugs.filter(({ name }) => name.includes(only))
     for (const bug of bugs) {
-      const isRun = !isShort || bug === bugs.find(({ part }) => part === bug.part)
-      const result = outdatedResult(bug, dir) ?? (isRun ? await tryOne(bug, dir) : undefined)
-      if (!result) continue
+      const misfit = misfitOf(bug)
+      const result = misfit === undefined ? await tryOne(bug, dir) : { isFound: false, text: misfit }
       print(`${result.isFound ? 'ok' : 'not ok'} planted: ${bug.name}: ${result.text}`)
       if (result.isFound) passed++
       else failed++
@@ -55,16 +52,14 @@ export async function findPlantedBugs(
   return { passed, failed }
 }
 
-function outdatedResult({ file, find }: PlantedBug, dir: string): Result | undefined {
-  if (readFileSync(join(dir, 'dist', file), 'utf8').split(find).length === 2) return undefined
-  return {
-    isFound: false,
-    text: `planted-bugs.ts is outdated: dist/${file} must contain this text once: ${find}`,
-  }
+/** Returns why the bug cannot be put into the built program, or undefined if it can. */
+export function misfitOf({ file, find }: PlantedBug): string | undefined {
+  if (readFileSync(join(ROOT, 'dist', file), 'utf8').split(find).length === 2) return undefined
+  return `planted-bugs.ts is outdated: dist/${file} must contain this text once: ${find}`
 }
 
 async function tryOne(
-  { cell = '', file, find, replace, part, seed: known }: PlantedBug,
+  { cell = '', file, find, replace, part, seed: known = 0 }: PlantedBug,
   dir: string,
 ): Promise<Result> {
   const path = join(dir, 'dist', file)
@@ -80,8 +75,7 @@ async function tryOne(
     const output = FAILURE.test(first) ? first : await run()
     const [, seed, reason] = output.match(FAILURE) ?? []
     if (seed === undefined) return { isFound: false, text: `not found: ${output.slice(-500)}` }
-    const advice = output === first ? '' : ' (write it into planted-bugs.ts, which saves the search)'
-    return { isFound: true, text: `found by seed ${seed}${advice}: ${reason?.slice(0, 160)}` }
+    return { isFound: true, text: `found by seed ${seed}: ${reason?.slice(0, 160)}` }
   } finally {
     writeFileSync(path, sound)
   }

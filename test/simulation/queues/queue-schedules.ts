@@ -7,7 +7,6 @@ export const queueSchedules: ScheduleKind = {
   name: 'queues',
   about: 'AMQP clients with one broker, a master and its slave, or a Raft group',
   count: 300,
-  shortCount: 6,
   expected: ['basic.ack', 'basic.get-ok', 'tx.commit-ok', 'tx.rollback-ok', ...SITE_EVENTS.expected],
   rare: ['basic.nack', ...SITE_EVENTS.rare],
   run: (seed, notes) => new QueueSchedule(seed, notes).run(),

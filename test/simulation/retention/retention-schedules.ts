@@ -10,7 +10,6 @@ export const retentionSchedules: ScheduleKind = {
   name: 'retention',
   about: 'topics with all kinds of retention, and faults while segments are written',
   count: 120,
-  shortCount: 6,
   expected: [
     ...['powerLoss', 'fault in a sort', 'fault in a compaction', 'migration in a single'],
     ...SHAPES.flatMap((shape) => [`sort in a ${shape}`, `compaction in a ${shape}`]),

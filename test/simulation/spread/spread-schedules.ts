@@ -8,7 +8,6 @@ export const spreadSchedules: ScheduleKind = {
   name: 'spread',
   about: "Kafka's transactions over three groups, with faults at each step of a commit",
   count: 1000,
-  shortCount: 10,
   expected: ['transaction committed', 'transaction aborted', 'copied', 'resumed commit'],
   rare: [...LAYOUTS.map(({ name }) => name), 'request of a zombie', 'coordinator moved', 'slave promoted'],
   summary: coverageOf,

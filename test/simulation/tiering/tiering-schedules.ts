@@ -38,7 +38,6 @@ export const tieringSchedules: ScheduleKind = {
   name: 'tiering',
   about: 'brokers with a bucket that is slow, fails and damages objects, and changes of its owner',
   count: 500,
-  shortCount: 20,
   expected: [
     'new history',
     'swept segment',
