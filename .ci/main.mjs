@@ -1,56 +1,125 @@
-// Chooses steps of steps.mjs by the arguments of .ci/run, and runs them.
-import { execFileSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
-import { existsSync, readFileSync } from 'node:fs'
-import { homedir } from 'node:os'
+// Chooses steps (steps.mjs) and pieces of the long tier (pieces.mjs) by the arguments of .ci/run, and runs them.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runStages } from './run-stages.mjs'
-import { stages } from './steps.mjs'
+import { parseArgs } from 'node:util'
+import { prepareEnvironment } from './environment.mjs'
+import { cleanCommit, hasChanged, PASSES_FILE, readPasses, recordPass } from './passes.mjs'
+import { pieces } from './pieces.mjs'
+import { runStep, stopSteps } from './run-step.mjs'
+import { oldestFirst, PIECE_MINUTES_MAX, runPieces, runStages } from './schedule.mjs'
+import { setup, stages } from './steps.mjs'
+import { print, printSummary } from './summary.mjs'
+
+const USAGE = `.ci/run                   runs the steps that each change must pass
+.ci/run --oldest MINUTES  runs pieces of the long tier for this time, beginning with those that passed longest ago
+.ci/run --all             runs all steps, and then all pieces
+.ci/run NAME...           runs only these steps and pieces. SEED=N repeats the seed of a piece
+.ci/run --help            lists the steps, and the pieces with their last passes`
 
 const steps = stages.flat(2)
-const help = `.ci/run            runs the steps without a *
-.ci/run --all      runs all steps
-.ci/run STEP...    runs only these steps. In a new clone, also name: install tools clients
+const { help, all, minutes, names, passes } = readRequest()
+const results = []
 
-${steps.map(({ command, isLong, name }) => `  ${name.padEnd(16)}${isLong ? '*' : ' '} ${command}`).join('\n')}
-`
+if (help) printHelp()
+else await main()
 
-const words = process.argv.slice(2)
-const names = words.filter((word) => word !== '--all')
-const unknown = names.find((name) => !steps.some((step) => step.name === name))
-const isChosen = ({ isLong, name }) =>
-  names.length > 0 ? names.includes(name) : !isLong || words.includes('--all')
-
-if (words.includes('--help')) process.stdout.write(help)
-else if (unknown !== undefined) {
-  process.stderr.write(`There is no step ${unknown}.\n${help}`)
-  process.exitCode = 2
-} else {
-  useCache()
-  leaveCertificatesToNpm()
-  const isPassed = await runStages(stages.map((lanes) => lanes.map((lane) => lane.filter(isChosen))))
-  process.exitCode = isPassed ? 0 : 1
+/** Ends the process with a message if the arguments or the file of passes are wrong. */
+function readRequest() {
+  try {
+    const { values, positionals } = parseArgs({
+      options: { oldest: { type: 'string' }, all: { type: 'boolean' }, help: { type: 'boolean' } },
+      allowPositionals: true,
+    })
+    const known = [...setup({}).flat(2), ...steps, ...pieces].map(({ name }) => name)
+    const unknown = positionals.find((name) => !known.includes(name))
+    if (unknown !== undefined)
+      throw new Error(`There is no step or piece ${unknown}. Names: ${known.join(' ')}`)
+    if (!/^[1-9]\d*$/.test(values.oldest ?? '1'))
+      throw new Error(`--oldest must be a number of minutes, got ${values.oldest}`)
+    if (!/^\d+$/.test(process.env.SEED ?? '0'))
+      throw new Error(`SEED must be a number, got ${process.env.SEED}`)
+    if ([values.oldest, values.all, positionals[0]].filter(Boolean).length > 1)
+      throw new Error('Give only one of --oldest, --all and names')
+    return {
+      ...values,
+      minutes: values.oldest && Number(values.oldest),
+      names: positionals,
+      passes: readPasses(),
+    }
+  } catch (error) {
+    process.stderr.write(`${error.message}\n${USAGE}\n`)
+    return process.exit(2)
+  }
 }
 
-/** Installed tools are kept outside of the clone, until their installer changes. */
-function useCache() {
-  const { env } = process
-  const version = createHash('sha256').update(readFileSync('.ci/install-tools')).digest('hex').slice(0, 12)
-  env.CI_CACHE = join(env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'ternmq-ci')
-  env.CI_TOOLS = join(env.CI_CACHE, `tools-${version}`)
-  env.PATH = `${env.PATH}:${env.CI_TOOLS}/bin`
-  // Maven ends before the optimizing compiler pays off
-  env.MAVEN_OPTS = `-XX:TieredStopAtLevel=1 ${env.MAVEN_OPTS ?? ''}`
+async function main() {
+  const isWhole = names.length === 0 && !minutes
+  const chosenStages = stages.map((lanes) =>
+    lanes.map((lane) => lane.filter((step) => (isWhole ? isDue(step) : names.includes(step.name)))),
+  )
+  const chosenPieces = oldestFirst(pieces, passes).filter(
+    ({ name }) => all || minutes || names.includes(name),
+  )
+  const logDir = mkdtempSync(join(tmpdir(), 'ternmq-ci-'))
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(130))
+  process.once('exit', stopSteps)
+  prepareEnvironment()
+  const run = async (step) => {
+    const result = await runStep(step, logDir)
+    results.push(result)
+    return result
+  }
+  const isLong = chosenPieces.length > 0
+  const commit = cleanCommit()
+  if (isLong && !commit)
+    print('--- The working tree has changes that are not committed, so no pass is recorded.')
+  const isReady = await runStages([...setup({ isClean: isWhole, isLong }), ...chosenStages], run)
+  const hasPieces = !isReady || !isLong || (await runLongTier(chosenPieces, commit, run))
+  printSummary(results, logDir)
+  const isPassed = results.every(({ failed }) => failed === 0)
+  if (isPassed) rmSync(logDir, { recursive: true })
+  process.exitCode = isPassed && hasPieces ? 0 : 1
 }
 
-/**
- * Each Node.js process parses NODE_EXTRA_CA_CERTS at its start, which can take longer than the rest of a
- * command. Only npm reaches other machines, and it ignores the variable if it has a `cafile`.
- */
-function leaveCertificatesToNpm() {
-  const cafile = execFileSync('npm', ['config', 'get', 'cafile'], { encoding: 'utf8' }).trim()
-  if (!existsSync(cafile)) return
-  // for steps with another home folder
-  process.env.npm_config_cafile = cafile
-  delete process.env.NODE_EXTRA_CA_CERTS
+function isDue({ name, unlessPassed }) {
+  const pass = unlessPassed && passes[unlessPassed.piece]
+  if (!pass || hasChanged(pass.commit, unlessPassed.paths)) return true
+  print(
+    `--- ${name} is left out: its files are unchanged since ${unlessPassed.piece} passed on ${pass.commit}`,
+  )
+  return false
+}
+
+/** The minutes begin after the setup. @returns false if no piece fits into them */
+async function runLongTier(chosen, commit, run) {
+  const endS = process.uptime() + 60 * (minutes ?? Number.POSITIVE_INFINITY)
+  const left = await runPieces(chosen, {
+    passes,
+    secondsLeft: () => endS - process.uptime(),
+    run: async (piece) => {
+      const result = await run(piece)
+      if (result.failed === 0 && commit) recordPass(result, commit)
+    },
+  })
+  if (left.length === chosen.length)
+    print(`--- No piece fits. Give at least ${PIECE_MINUTES_MAX + 1} minutes.`)
+  else if (left.length > 0) print(`--- No time was left for: ${left.map(({ name }) => name).join(' ')}`)
+  if (hasChanged('HEAD', [PASSES_FILE]))
+    print(`--- Commit ${PASSES_FILE}, so that other machines can continue.`)
+  return left.length < chosen.length
+}
+
+function printHelp() {
+  const row = (name, { command, node }, more = '') =>
+    `  ${name.padEnd(24)}${more}${command.replace(' --silent', '')}${node ? ` (Node.js ${node})` : ''}`
+  const lastPass = (pass) =>
+    pass
+      ? `${pass.date.slice(0, 10)} ${pass.commit} ${String(Math.ceil(pass.seconds / 60)).padStart(2)} min`
+      : 'never'
+  print(`${USAGE}\n\nSteps:`)
+  for (const step of steps) print(row(step.name, step))
+  print('\nPieces of the long tier, with their last passes:')
+  for (const piece of oldestFirst(pieces, passes))
+    print(row(piece.name, piece, lastPass(passes[piece.name]).padEnd(28)))
 }

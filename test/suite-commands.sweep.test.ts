@@ -2,9 +2,10 @@ import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 import { describe, it } from 'node:test'
 
-/** Runs a command of package.json without its build. */
+/** Runs a command of package.json. It must not build, because other tests use dist/. */
 function run(...words: string[]): { status: number | null; stdout: string; stderr: string } {
-  return spawnSync(process.execPath, words, { encoding: 'utf8', timeout: 240_000 })
+  const env = { ...process.env, CI_BUILT: process.cwd() }
+  return spawnSync(process.execPath, words, { env, encoding: 'utf8', timeout: 240_000 })
 }
 
 const INTEROP = 'test/interop/run.mjs'
@@ -42,6 +43,8 @@ describe('the commands that run test suites', () => {
       known: 'strict-many-files',
     },
     { command: [INTEROP, '--only', 'no-such-name'], known: 'java5-json' },
+    { command: [KAFKA, '--part', 'no-such-name'], known: '2/3' },
+    { command: ['scripts/suite.mjs', 'no-such-name'], known: 'kafka' },
     { command: [KAFKA, '--check', 'no-such-name'], known: 'group-static' },
     { command: [CONNECTORS, 'no-such-name'], known: 'debezium' },
     { command: [CONNECTORS, 'loggie', '--program', 'no-such-name'], known: 'v1.5.0' },

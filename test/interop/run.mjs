@@ -11,6 +11,7 @@ const help = `npm run test:interop -- [options]
   --target KIND    ${targetKinds.join(' or ')} (default: ternmq)
   --only a,b       run only these suites
   --check a,b      run only these checks
+  --part K/N       run only the K-th of N parts of the suites
   --short          leave out the variants of other suites, stores that were stopped cleanly,
                    cli with RocketMQ, and plain gRPC in suites that also have TLS; CI does
   --jobs N         number of suites that run at the same time (default: 2)

@@ -9,6 +9,7 @@ const help = `npm run test:kafka -- [options]
   --target KIND    ${targetKinds.join(' or ')} (default: ternmq). The real Kafka tests the checks themselves
   --only a,b       run only these suites
   --check a,b      run only these checks
+  --part K/N       run only the K-th of N parts of the suites
   --short          leave out long suites, and checks that start further JVMs; CI does
   --shards N       groups of TernMQ: 1, 2 or 3
   --replicas N     members of each group: 1 or 3

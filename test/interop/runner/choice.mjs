@@ -13,6 +13,7 @@ export function optionsOf(script, more = {}) {
         target: { type: 'string', default: 'ternmq' },
         only: { type: 'string', default: '' },
         check: { type: 'string', default: '' },
+        part: { type: 'string', default: '1/1' },
         short: { type: 'boolean', default: false },
         jobs: { type: 'string', default: '2' },
         keep: { type: 'boolean', default: false },
@@ -37,12 +38,14 @@ function refuse(problem) {
  */
 export function choose({ options, suites, targetKinds, runsByDefault, otherProblem }) {
   const wanted = list(options.only)
-  const chosen = suites.filter((suite) =>
-    wanted.length === 0 ? runsByDefault(suite) : wanted.includes(suite.name),
-  )
+  const [part, partCount] = /^([1-9]\d*)\/(\d+)$/.exec(options.part)?.slice(1).map(Number) ?? []
+  const chosen = suites
+    .filter((suite) => (wanted.length === 0 ? runsByDefault(suite) : wanted.includes(suite.name)))
+    .filter((_, index) => index % partCount === part - 1)
   const checks = list(options.check)
   const checkNames = [...new Set(chosen.flatMap(({ names }) => names()))]
   const problem =
+    (part <= partCount ? undefined : `--part must be like 2/3, got ${options.part}`) ??
     unknownName('--target', [options.target], targetKinds) ??
     unknownName(
       '--only',

@@ -1,0 +1,65 @@
+// The long tier, in the form of steps.mjs. A piece must need at most 20 minutes on two cores, and no other piece
+// before it. It leaves out what a step of CI already runs. `$SEED` is a new number in each run.
+import { background, npm, suite } from './steps.mjs'
+
+/** Several pieces for what is too long for one. `pieceOf` gets a text such as `2/3`. */
+const split = (count, pieceOf) =>
+  Array.from({ length: count }, (_, index) => {
+    const piece = pieceOf(`${index + 1}/${count}`)
+    return { ...piece, name: `${piece.name}-${index + 1}` }
+  })
+
+const simulation = (part, words = '--from $SEED') =>
+  background(suite(`simulation-${part}`, `test:faults -- simulation --threads 1 --only ${part} ${words}`))
+
+const cluster = (name, words) =>
+  suite(`cluster-${name}`, `test:faults -- cluster --seed $SEED --only ${words}`)
+
+export const pieces = [
+  npm('packed-full', 'test:packed'),
+  suite('deploy-full', 'test:deploy'),
+  suite('browser-full', 'test:browser'),
+  suite('soak', 'bench -- soak'),
+  suite('node24', 'test'),
+  { ...npm('node26', 'test'), node: 26 },
+  suite('packed-nest', 'test:packed -- nest-new-12-cjs nest-new-12-esm'),
+  suite('sweeps-long', 'test -- --tier long'),
+  ...split(3, (part) => suite('interop', `test:interop -- --part ${part}`)),
+  ...split(2, (part) => suite('kafka', `test:kafka -- --part ${part}`)),
+  ...split(2, (part) => suite('kafka-shards', `test:kafka -- --shards 2 --part ${part}`)),
+  ...split(4, (part) =>
+    suite('kafka-replicas', `test:kafka -- --shards 2 --replicas 3 --jobs 1 --part ${part}`),
+  ),
+  suite('amqp-differential', 'test:amqp -- --only differential --seeds $SEED-$((SEED + 39))'),
+  suite('jms-kills', 'test:jms -- --only kills,leaders --kills 50'),
+  suite('tiering-backlog', 'test:tiering -- --full --only backlog'),
+  suite('tiering-kills', 'test:tiering -- --kills 200 --only kills'),
+  suite('tiering-servers', 'test:tiering -- --servers minio,garage'),
+  cluster('faults', 'faults'),
+  cluster('sorting', 'sorting'),
+  cluster('queues', 'queues'),
+  cluster('mqtt', 'mqtt'),
+  cluster('defaults', 'pauses,rolling,two-groups'),
+  cluster('replace', 'replace'),
+  cluster('keeper-down', 'keeper-down'),
+  ...split(4, () => cluster('exactly-once', 'exactly-once --changes 50')),
+  suite('faults', 'test:faults'),
+  suite('crash', 'test:crash -- --seed $SEED'),
+  suite('crash-features', 'test:crash -- --features --seed $SEED'),
+  suite('crash-retention', 'test:crash -- --retention --seed $SEED'),
+  suite('crash-loss', 'test:crash -- loss'),
+  suite('examples-rocketmq', 'examples -- --rocketmq'),
+  // without Loggie, whose program is in no registry
+  ...['debezium', 'canal', 'logback'].map((name) =>
+    suite(`connectors-${name}`, `test:connectors -- ${name}`),
+  ),
+  suite('mcp', 'test:mcp'),
+  suite('terminal', 'test:terminal'),
+
+  ...['store', 'replication', 'cluster', 'raft', 'kafka', 'spread', 'grpc', 'retention'].map((part) =>
+    simulation(part),
+  ),
+  ...['tiering', 'queues', 'mqtt', 'jms', 'catalogue', 'matrix'].map((part) => simulation(part)),
+  simulation('scale', '--seed $((21 + SEED % 381)) --count 1'),
+  simulation('planted', ''),
+].map((piece) => ({ minutesMax: 40, ...piece }))
