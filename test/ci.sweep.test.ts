@@ -4,7 +4,6 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { describe, it } from 'node:test'
 import { pathToFileURL } from 'node:url'
-import { scenarios } from './faults/cluster/scenarios.ts'
 import { type TestEnd, testFolder } from './harness/test-end.ts'
 import { scheduleKinds } from './simulation/schedule-kinds.ts'
 
@@ -43,6 +42,8 @@ describe('the steps and pieces of .ci/run', () => {
 
   it('have each part of the simulation and each long scenario in the long tier', async () => {
     const { pieces } = await load('pieces.mjs')
+    // this module has a top-level await, which a test file cannot import statically
+    const { scenarios } = await import('./faults/cluster/scenarios.ts')
     const chosenIn = (suite: string) =>
       pieces.flatMap(
         ({ command }) => new RegExp(`-- ${suite} .*--only (\\S+)`).exec(command)?.[1]?.split(',') ?? [],
