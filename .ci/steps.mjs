@@ -51,7 +51,7 @@ export const stages = [
     [
       // compiles the server for `tiering` on a new machine
       background({ ...npm('versitygw', 'test:tiering -- --install'), hasNoTests: true }),
-      background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"')),
+      background(npm('engine', 'test:faults -- engine')),
     ],
   ],
   [[slow({ name: 'test', command: 'npm test' })]],

@@ -1,67 +1,64 @@
-// Builds the Raft engine (engine/README.md) into engine/raft.wasm. With a folder as its argument, it
-// builds in that folder and writes raft.wasm there.
-import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { homedir } from 'node:os'
-import { dirname, join, resolve } from 'node:path'
+// `npm run engine` builds the WebAssembly modules with pinned compilers (engine/README.md).
+import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { sha256Of, writeChecksums } from './checksums.mjs'
+import { buildHttp2, requireClang } from './engine/http2-module.mjs'
+import { buildLz4, buildRaft, requireRust } from './engine/rust-modules.mjs'
+import { fail } from './tool.mjs'
 
-const TARGET = 'wasm32-unknown-unknown'
-const source = resolve('engine')
-const folder = resolve(process.argv[2] ?? source)
+const modules = {
+  raft: { requireTools: requireRust, build: buildRaft },
+  lz4: { requireTools: requireRust, build: buildLz4 },
+  http2: { requireTools: requireClang, build: buildHttp2 },
+}
+const all = Object.keys(modules)
 
-for (const tool of ['cargo', 'rustc']) outputOf(tool, '--version')
-if (!existsSync(outputOf('rustc', '--print', 'target-libdir', '--target', TARGET)))
-  fail(`missing tool: Rust's target ${TARGET} (rustup target add ${TARGET})`)
+const help = `npm run engine -- [--check] [${all.join('] [')}]
+Builds the named modules, or all, into engine/, and writes engine/SHA256SUMS.
+  --check    writes nothing, and fails if a new build differs from the module in engine/`
 
-const { packages } = JSON.parse(outputOf('cargo', 'metadata', '--locked', '--format-version=1'))
-const folderOf = (crate) => dirname(packages.find(({ name }) => name === crate).manifest_path)
-const protoc = findProtoc()
+const words = process.argv.slice(2)
+const unknown = words.find((word) => ![...all, '--check', '--help'].includes(word))
+const named = all.filter((name) => words.includes(name))
+const chosen = named.length > 0 ? named : all
 
-/** Folders that would be in the texts of panics, and what replaces them. */
-const folders = new Map([
-  [dirname(folderOf('raft')), 'crates'],
-  [outputOf('rustc', '--print', 'sysroot'), 'rust'],
-  [source, 'engine'],
-  [join(folder, 'target'), 'target'],
-])
-const flags = [...folders].map(([from, to]) => `--remap-path-prefix=${from}=${to}`)
-const { status } = spawnSync(
-  'cargo',
-  ['build', '--release', '--locked', '--target', TARGET, '--target-dir', join(folder, 'target')],
-  {
-    cwd: source,
-    stdio: 'inherit',
-    env: { ...process.env, PROTOC: protoc, CARGO_ENCODED_RUSTFLAGS: flags.join('\x1f') },
-  },
-)
-if (status !== 0) fail('cargo could not build the engine')
-
-const built = readFileSync(join(folder, 'target', TARGET, 'release/ternmq_engine.wasm'))
-for (const path of [...folders.keys(), join(homedir(), '.cargo')])
-  if (built.includes(path)) fail(`the module contains the path ${path}`)
-writeFileSync(join(folder, 'raft.wasm'), built)
-process.stdout.write(`${join(folder, 'raft.wasm')}: ${built.length} bytes\n`)
-
-/** The crate protobuf-build, which raft-rs uses, contains protoc for Linux. */
-function findProtoc() {
-  const name = { 'linux x64': 'linux-x86_64', 'linux arm64': 'linux-aarch_64' }[
-    `${process.platform} ${process.arch}`
-  ]
-  const contained = name === undefined ? 'protoc' : join(folderOf('protobuf-build'), 'bin', `protoc-${name}`)
-  const tool = process.env.PROTOC ?? contained
-  outputOf(tool, '--version')
-  return tool
+if (unknown !== undefined) fail(`There is no module or option ${unknown}.\n${help}`, 2)
+else if (words.includes('--help')) process.stdout.write(`${help}\n`)
+else {
+  for (const name of chosen) modules[name].requireTools()
+  if (words.includes('--check')) check()
+  else write()
 }
 
-function outputOf(tool, ...args) {
-  const options = { cwd: source, encoding: 'utf8', maxBuffer: 2 ** 26 }
-  const { error, status, stdout, stderr } = spawnSync(tool, args, options)
-  if (error?.code === 'ENOENT') fail(`missing tool: ${tool}`)
-  if (status !== 0) fail(`${tool} ${args.join(' ')} failed: ${error?.message ?? stderr}`)
-  return stdout.trim()
+function write() {
+  const built = chosen.map((name) => [`engine/${name}.wasm`, build(name)])
+  for (const [file, bytes] of built) {
+    writeFileSync(file, bytes)
+    process.stdout.write(`${file}: ${bytes.length} bytes\n`)
+  }
+  const files = all.map((name) => `${name}.wasm`)
+  writeChecksums('engine', files)
 }
 
-function fail(text) {
-  process.stderr.write(`${text}\n`)
-  process.exit(1)
+function check() {
+  let failed = 0
+  for (const name of chosen) {
+    const file = `engine/${name}.wasm`
+    const [built, committed] = [build(name), readFileSync(file)].map(sha256Of)
+    if (built === committed) process.stdout.write(`ok ${file} ${built}\n`)
+    else {
+      failed++
+      process.stdout.write(`not ok ${file} has the SHA-256 ${committed}, and a new build has ${built}. `)
+      process.stdout.write(`If its source has changed, run: npm run engine -- ${name}\n`)
+    }
+  }
+  process.stdout.write(`${chosen.length - failed} passed, ${failed} failed\n`)
+  process.exitCode = failed > 0 ? 1 : 0
+}
+
+function build(name) {
+  const work = realpathSync(mkdtempSync(join(tmpdir(), `ternmq-${name}-`)))
+  process.once('exit', () => rmSync(work, { recursive: true, force: true }))
+  return modules[name].build(work)
 }

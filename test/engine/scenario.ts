@@ -7,7 +7,7 @@ import type { Engine, EngineOptions } from '#ternmq/replication/raft/engine/engi
 import { NO_TIMEOUTS, payload, TestGroup } from '#ternmq/replication/raft/engine/test-kit/test-group.ts'
 import type { TestNode } from '#ternmq/replication/raft/engine/test-kit/test-node.ts'
 
-export type CreateEngine = (options: EngineOptions) => Engine
+type CreateEngine = (options: EngineOptions) => Engine
 
 const STEP_COUNT = 30
 /** Enough for a leader to check its quorum twice, and for the leases of its followers to end after it. */
@@ -32,8 +32,8 @@ const steps: readonly Step[] = [
   compact,
 ]
 
-/** @returns each step with the state after it, and a hash of all readies */
-export function runScenario(seed: number, create: CreateEngine): { states: object[]; trace: string } {
+/** @returns each step with the state after it */
+export function runScenario(seed: number, create: CreateEngine): object[] {
   const group = new TestGroup({ seed, create, outsiders: [4, 5], electionTicks: ELECTION_TICKS })
   const random = new SeededRandom(seed).fork('scenario')
   const states: object[] = []
@@ -44,7 +44,7 @@ export function runScenario(seed: number, create: CreateEngine): { states: objec
     group.tick(REST_TICKS)
     states.push({ step: `${states.length + 1}: ${done}`, ...stateOf(group) })
   }
-  return { states, trace: group.trace }
+  return states
 }
 
 function stateOf(group: TestGroup): object {
