@@ -1,5 +1,5 @@
 // `npm run executable [-- --target linux-arm64]` builds one file with Node.js, dist/program and its packages.
-// It writes only into dist/executable.
+// It writes only into dist/executable, or to the file of `--out`.
 import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import {
@@ -13,12 +13,12 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { build } from 'esbuild'
 import { inject } from 'postject'
-import { NODE_VERSION, nodeFile, TARGETS } from './executable/node-binaries.mjs'
+import { NODE_VERSION, nodeFile, suffixOf, TARGETS } from './executable/node-binaries.mjs'
 import { filesIn, programFolder } from './executable/program-folder.mjs'
 
 /** From Node.js's documentation of single executable applications. */
@@ -28,11 +28,11 @@ const INJECTION = {
 }
 
 const host = `${process.platform}-${process.arch}`
-const { target, help } = parseArgs({
-  options: { target: { type: 'string', default: host }, help: { type: 'boolean' } },
+const { target, out, help } = parseArgs({
+  options: { target: { type: 'string', default: host }, out: { type: 'string' }, help: { type: 'boolean' } },
 }).values
 const unknown = [host, target].find((each) => !Object.hasOwn(TARGETS, each))
-const usage = `npm run executable -- [--target ${Object.keys(TARGETS).join('|')}]`
+const usage = `npm run executable -- [--target ${Object.keys(TARGETS).join('|')}] [--out FILE]`
 if (help) process.stdout.write(`${usage}\n`)
 else if (unknown !== undefined) {
   process.stderr.write(`There is no build on or for ${unknown}. Usage: ${usage}\n`)
@@ -54,8 +54,9 @@ async function buildIn(work) {
     })
   const blob = await blobOf(program, nodeFor(host), work)
   const folder = target === host ? 'dist/executable' : `dist/executable/${target}`
-  const [file, draft] = [`${folder}/ternmq${suffixOf(target)}`, `${folder}/draft`]
-  mkdirSync(folder, { recursive: true })
+  const file = out ?? `${folder}/ternmq${suffixOf(target)}`
+  const draft = `${file}.draft`
+  mkdirSync(dirname(file), { recursive: true })
   copyFileSync(nodeFor(target), draft)
   chmodSync(draft, 0o755)
   const isForMac = target.startsWith('darwin')
@@ -93,8 +94,4 @@ async function blobOf(program, node, work) {
   writeFileSync(join(work, 'sea.json'), JSON.stringify(config))
   execFileSync(node, ['--experimental-sea-config', 'sea.json'], { cwd: work, stdio: 'pipe' })
   return readFileSync(join(work, 'blob'))
-}
-
-function suffixOf(system) {
-  return system.startsWith('win32') ? '.exe' : ''
 }

@@ -49,6 +49,10 @@ export function nodeFile(target, file, work) {
   return join(folder, 'package', file)
 }
 
+export function suffixOf(system) {
+  return system.startsWith('win32') ? '.exe' : ''
+}
+
 /** Runs npm without the scripts of packages, and returns its standard output. */
 export function npm(words, cwd) {
   const args = [...words, '--ignore-scripts', '--prefer-offline', '--loglevel=error']
