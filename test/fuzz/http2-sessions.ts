@@ -26,8 +26,8 @@ const { END_HEADERS, END_STREAM, PADDED } = FrameFlag
 
 export const REQUEST = { ':method': 'POST', ':scheme': 'http', ':authority': 'a', ':path': '/' }
 
-export function echoEngine(random: Random, wasm?: Buffer): Http2Engine {
-  return new Http2Engine({ clock: new VirtualClock(0), random }, ['mark'], wasm)
+export function echoEngine(random: Random): Http2Engine {
+  return new Http2Engine({ clock: new VirtualClock(0), random }, ['mark'])
 }
 
 export class EchoServer {
@@ -121,9 +121,9 @@ function clientOf(random: Random, isValid: boolean): { rest: Buffer; echoes: (Bu
  * Valid clients must get their own echoes, however their bytes are split, and whatever the others send.
  * @returns a hash of all output
  */
-export function runSessions(seed: number | string, wasm?: Buffer): string {
+export function runSessions(seed: number | string): string {
   const random = new SeededRandom(seed)
-  const engine = echoEngine(random.fork('engine'), wasm)
+  const engine = echoEngine(random.fork('engine'))
   const clients = [true, true, false, false, false, false].map((isValid) => ({
     isValid,
     server: new EchoServer(engine),

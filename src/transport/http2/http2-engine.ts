@@ -81,13 +81,12 @@ export class Http2Engine {
 
   /**
    * @param names of the headers that streams get, in this order
-   * @param wasm another build than the committed one
    */
-  constructor(host: EngineHost, names: readonly string[], wasm?: Buffer) {
+  constructor(host: EngineHost, names: readonly string[]) {
     shipped ??= new WebAssembly.Module(engineFile('http2.wasm'))
     this.#host = host
     this.#names = names
-    this.#module = wasm ? new WebAssembly.Module(wasm) : shipped
+    this.#module = shipped
   }
 
   /** Memory of all instances. */

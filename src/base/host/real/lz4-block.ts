@@ -23,7 +23,8 @@ let shipped: Decoder | undefined
  * Decodes an independent block. Unlike the package lz4-napi, which has the same library, it allocates no memory.
  * @returns a view that is valid until the next call; undefined if the block is invalid
  */
-export function lz4BlockContent(block: Uint8Array, decoder: Decoder = loaded()): Uint8Array | undefined {
+export function lz4BlockContent(block: Uint8Array): Uint8Array | undefined {
+  const decoder = loaded()
   const { buffer } = decoder.memory
   new Uint8Array(buffer, decoder.input(), LZ4_BLOCK_BYTES_MAX).set(block)
   const size = decoder.decode(block.length)
@@ -31,10 +32,6 @@ export function lz4BlockContent(block: Uint8Array, decoder: Decoder = loaded()):
 }
 
 function loaded(): Decoder {
-  shipped ??= lz4DecoderOf(engineFile('lz4.wasm'))
+  shipped ??= new WebAssembly.Instance(new WebAssembly.Module(engineFile('lz4.wasm'))).exports
   return shipped
-}
-
-export function lz4DecoderOf(wasm: Buffer): Decoder {
-  return new WebAssembly.Instance(new WebAssembly.Module(wasm)).exports
 }

@@ -11,22 +11,18 @@ export class WasmEngine implements Engine {
   /** Set by a trap. The instance would still respond, from a state that is half changed. */
   #failure: MqError | undefined
 
-  /** @param module another build of the engine, from `compileEngine` */
-  constructor(options: EngineOptions, module?: object) {
+  constructor(options: EngineOptions) {
     // the closures below must not keep the stored entries alive
     const { random, log } = options
     try {
-      this.#wasm = instantiate(
-        {
-          random: () => random.u32(),
-          panicked: (address, length) => {
-            this.#panic = this.#text(address, length)
-          },
-          ignored: (address, length) =>
-            log.debug({ reason: this.#text(address, length) }, 'ignored a Raft message'),
+      this.#wasm = instantiate({
+        random: () => random.u32(),
+        panicked: (address, length) => {
+          this.#panic = this.#text(address, length)
         },
-        module,
-      )
+        ignored: (address, length) =>
+          log.debug({ reason: this.#text(address, length) }, 'ignored a Raft message'),
+      })
     } catch (error) {
       throw this.#fail(error)
     }

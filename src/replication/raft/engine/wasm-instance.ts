@@ -38,13 +38,8 @@ declare const WebAssembly: {
 
 let shipped: object | undefined
 
-export function compileEngine(bytes: Uint8Array): object {
-  return new WebAssembly.Module(bytes)
-}
-
-/** Without a module, it takes that of this program, which is read and compiled at the first call. */
-export function instantiate(host: EngineImports, module: object | undefined): EngineExports {
-  if (module !== undefined) return new WebAssembly.Instance(module, { host }).exports
-  shipped ??= compileEngine(engineFile('raft.wasm'))
-  return instantiate(host, shipped)
+/** The module is read and compiled at the first call. */
+export function instantiate(host: EngineImports): EngineExports {
+  shipped ??= new WebAssembly.Module(engineFile('raft.wasm'))
+  return new WebAssembly.Instance(shipped, { host }).exports
 }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { below } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import type { Random } from '../../../../base/host.ts'
-import { type GroupOptions, payload, TestGroup } from './test-group.ts'
+import { payload, TestGroup } from './test-group.ts'
 import type { TestNode } from './test-node.ts'
 
 const NODE_COUNT = 5
@@ -40,9 +40,9 @@ const lottery = actions.flatMap(([frequency, action]) => Array.from({ length: fr
  * Runs five nodes with lost, late and repeated messages, slow disks, restarts and changes of nodes. Then
  * the faults end, and all members must apply a new entry.
  */
-export function runChaos(seed: number, options: Pick<GroupOptions, 'create'> = {}): TestGroup {
+export function runChaos(seed: number): TestGroup {
   const limits = { inFlightMax: 4, messageBytesMax: MESSAGE_BYTES_MAX }
-  const group = new TestGroup({ ...options, ...limits, seed, outsiders: [4, 5] })
+  const group = new TestGroup({ ...limits, seed, outsiders: [4, 5] })
   const random = new SeededRandom(seed).fork('chaos')
   for (let step = 0; step < 10_000; step++)
     lottery[below(random, lottery.length)]?.(group, group.node(anyNode(random)), random)
