@@ -23,7 +23,7 @@ describe('docs/internals/guarantees.md', () => {
     )
   })
 
-  it('lists each rule that a comment of the code refers to', () => {
+  it('lists each rule that a comment of the code refers to [sweep]', () => {
     const listed = new Set(rules.map(([, rule = '']) => rule))
     const cited = readdirSync(join(root, 'src'), { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.ts'))

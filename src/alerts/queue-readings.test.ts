@@ -51,7 +51,7 @@ describe('the alerts of queues', () => {
     assert.deepEqual(await check(), ['queueBacklog /jobs solved'])
   })
 
-  it('are limited in number, and stay open when longer queues appear', async (t) => {
+  it('are limited in number, and stay open when longer queues appear [sweep]', async (t) => {
     const { check, f } = watched(t)
     f.publish('short', 'a')
     await check()

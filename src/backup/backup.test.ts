@@ -76,7 +76,7 @@ describe('a backup', () => {
     assert.deepEqual([topics.get(name)?.storedId, store.queues.existing(name, 0)?.maxOffset], [storedId, 1])
   })
 
-  it('deletes expired messages with the last backup that has them', async () => {
+  it('deletes expired messages with the last backup that has them [sweep]', async () => {
     const machine = new TestMachine()
     const test = machine.broker({ retention: { ...testSettings().retention, fileReservedHours: 0 } })
     const bodies = await sendSome(test, 'm', 35)

@@ -33,7 +33,7 @@ describe('a backup in a bucket', () => {
     assert.match((await problems()).join(), /at log offset 4096/)
   })
 
-  it('keeps the earlier ones intact if any request fails', async () => {
+  it('keeps the earlier ones intact if any request fails [sweep]', async () => {
     const { broker, machine, place, problems, server } = await withBucket()
     await machine.backup(place)
     for (let [failing, count] = [0, 1]; failing <= count; failing++) {

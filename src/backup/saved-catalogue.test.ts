@@ -69,7 +69,7 @@ describe('a backup with a catalogue', () => {
     [SLOTS.name, '', FIRST_SLOT_MAP, false],
     [TOPICS.name, 'T', { id: 'id', shares: [], attributes: {}, configs: {} }, true],
   ] as const)
-    it(`takes new cuts while a ${kind} entry changes, and reports changes that do not end`, async (t) => {
+    it(`takes new cuts while a ${kind} entry changes, and reports changes that do not end [sweep]`, async (t) => {
       t.mock.method(StoreBackup.prototype, 'mayHaveCommittedAfter', async () => hasCommits)
       const machine = new TestMachine()
       const keeper = new Keeper(shard(machine, '/store', 0))

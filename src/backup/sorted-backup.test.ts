@@ -89,7 +89,7 @@ describe('a backup of segments', () => {
     assert.deepEqual(await machine.restoredBodies('/new'), bodies)
   })
 
-  it('moves them to other log folders, and refuses one that has segments', async () => {
+  it('moves them to other log folders, and refuses one that has segments [sweep]', async () => {
     const { bodies, machine } = await sorted()
     await machine.backup()
     const config = configOf('/spread', { storePathCommitLog: '/one,/two' })
@@ -114,7 +114,7 @@ describe('a backup of segments', () => {
     assert.equal(held.get(path), undefined)
   })
 
-  it('does not bring back a deleted topic', async () => {
+  it('does not bring back a deleted topic [sweep]', async () => {
     const { machine, test } = await sorted()
     test.broker.deletions.deleteTopic('t')
     await test.clock.settle()
@@ -175,7 +175,7 @@ describe('a backup of segments', () => {
 })
 
 describe('a backup of whole batches', () => {
-  it('counts their messages, has format 2, and continues one of format 1', async () => {
+  it('counts their messages, has format 2, and continues one of format 1 [sweep]', async () => {
     const machine = new TestMachine()
     const test = machine.broker()
     assert.equal((await machine.backup()).manifest.format, 1)

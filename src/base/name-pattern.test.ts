@@ -21,7 +21,7 @@ describe('NamePattern', () => {
       assert.throws(() => new NamePattern(source), { kind: 'invalidParameter' }, source)
   })
 
-  it('ends exponential and polynomial searches', () => {
+  it('ends exponential and polynomial searches [sweep]', () => {
     for (const source of ['^(a+)+$', `^${'a*'.repeat(12)}$`, `^${'(a|\\w)'.repeat(60)}$`]) {
       const pattern = new NamePattern(source)
       assert.deepEqual([pattern.test(`${'a'.repeat(200)}!`), pattern.isTooSlow], [false, true], source)

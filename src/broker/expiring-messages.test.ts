@@ -82,7 +82,7 @@ describe('messages that wait while their log files expire', () => {
       await next.close()
     })
 
-  it('keep their files if there is no retention time', async () => {
+  it('keep their files if there is no retention time [sweep]', async () => {
     const { test } = await waiting(0)
     await deleteAll(test)
     assert.equal(test.broker.store.log.minOffset, 0)

@@ -444,7 +444,7 @@ describe('a registration with very many topics', () => {
   const topics = Array.from({ length: 3000 }, (_, i) => `topic-${i}`)
 
   for (const compressed of ['false', 'true'])
-    it(`is stored over several turns, before later ones (compressed: ${compressed})`, async () => {
+    it(`is stored over several turns, before later ones (compressed: ${compressed}) [sweep]`, async () => {
       const trial = new Trial({ settings: { deleteTopicWithBrokerRegistration: true } })
       const { clock, server } = trial
       const handlers = server.handlers()

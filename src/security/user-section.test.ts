@@ -120,7 +120,7 @@ describe('users in a catalogue', () => {
     assert.equal(b.users.get('bob')?.origin, undefined)
   })
 
-  it('are written once each, and never copied as a whole', async () => {
+  it('are written once each, and never copied as a whole [sweep]', async () => {
     const { a, b, test } = await pair()
     let lines = 0
     b.copies.isAtOnce = true

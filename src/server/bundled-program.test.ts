@@ -39,7 +39,7 @@ it('the bundles have no lazy module of the store or the broker', () => {
   }
 })
 
-it('the modules of Node.js that the server imports are loaded before the flags of V8 change', (t) => {
+it('the modules of Node.js that the server imports are loaded before the flags of V8 change [sweep]', (t) => {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-bundle-'))
   t.after(() => rmSync(dir, { recursive: true }))
   const watch = join(dir, 'watch.cjs')

@@ -140,7 +140,7 @@ describe('Kafka clients of remote records', () => {
     assert.equal((await tiered.ask(CreateTopics, request)).topics[0]?.errorCode, 0)
   })
 
-  it('list offsets without reading older history, and share remote records', async (t) => {
+  it('list offsets without reading older history, and share remote records [sweep]', async (t) => {
     const tier = newTier()
     const oldMs = tier.clock.nowMs()
     await tier.send(topic, 3)

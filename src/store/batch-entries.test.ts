@@ -30,7 +30,7 @@ describe('A queue with batches', () => {
     assert.deepEqual(queues, [{ topic: 'T', queueId: 0, ...counts }])
   })
 
-  it('has one entry for each batch, and reads them in blocks', async (t) => {
+  it('has one entry for each batch, and reads them in blocks [sweep]', async (t) => {
     const counts = Array.from({ length: 2000 }, (_, n) => 1 + (n % 5))
     const { disk, stored } = await BatchStore.stopped(counts, LARGE_FILES)
     const test = new BatchStore(disk, LARGE_FILES)
@@ -70,7 +70,7 @@ describe('A queue with batches', () => {
     await copy.expect(stored, endAfter(stored))
   })
 
-  it('continues after a cut of the log', async () => {
+  it('continues after a cut of the log [sweep]', async () => {
     const { disk, stored } = await BatchStore.stopped()
     for (const kept of [2, 3, 31, 32, 71]) {
       const test = new BatchStore(disk, { endsAt: stored[kept]?.physicalOffset ?? 0 })

@@ -180,7 +180,7 @@ describe('FeatureLevel', () => {
     assert.deepEqual(features.state, state)
   })
 
-  it('reads any format file as a consistent state, or refuses it', () => {
+  it('reads any format file as a consistent state, or refuses it [sweep]', () => {
     const value = fc.oneof(
       { arbitrary: fc.integer({ min: -1, max: 3 }), weight: 5 },
       { arbitrary: fc.jsonValue(), weight: 1 },

@@ -129,7 +129,7 @@ describe('MessageStore', () => {
     await test.store.close()
   })
 
-  it('writes the entries of a queue in slices, one per turn', async (t) => {
+  it('writes the entries of a queue in slices, one per turn [sweep]', async (t) => {
     const bytes = { commitLogFileBytes: 8 * 1024 * 1024, consumeQueueFileBytes: 20 * 300_000 }
     const test = new TestStore(testHost(), testSettings({ ...bytes, index: undefined }))
     test.store.open()

@@ -219,7 +219,7 @@ describe('MessageStore on a full disk', () => {
     await next.test.store.close()
   })
 
-  it('starts with space for its owner if the recovery has more entries than fit', async () => {
+  it('starts with space for its owner if the recovery has more entries than fit [sweep]', async () => {
     const { test, disk } = opened(BUSY)
     const passes = disk.fail(calls('write', 'consumequeue'), 'ENOSPC')
     for (let turn = 0; turn < 20; turn++) {
@@ -707,7 +707,7 @@ describe('MessageStore whose disk fails to sync', () => {
     }
   })
 
-  it('opens after any start that dies while it writes the log again, also after a checkpoint', async () => {
+  it('opens after any start that dies while it writes the log again, also after a checkpoint [sweep]', async () => {
     const settings = { commitLogFileBytes: 4096 }
     const { test, disk } = opened(settings)
     const bodies = await send(test, 40, 'before')

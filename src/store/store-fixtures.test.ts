@@ -239,14 +239,14 @@ describe('A store written by RocketMQ 5.3.3', () => {
     assert.deepEqual(commonFiles(test, ['commitlog', 'consumequeue', 'index']), before)
   })
 
-  it('opens after kill -9 with all its messages', async () => {
+  it('opens after kill -9 with all its messages [sweep]', async () => {
     const test = openFixture('store-kill9')
     assert.deepEqual([test.store.recovery?.wasCleanStop, test.store.recovery?.cut], [false, undefined])
     await checkStore(test, 'store-kill9')
     await test.store.close()
   })
 
-  it('loses only one damaged record, and keeps a copy of it', async () => {
+  it('loses only one damaged record, and keeps a copy of it [sweep]', async () => {
     let original: Buffer = Buffer.alloc(0)
     const test = openFixture('store-torn', (disk) => {
       original = filesBelow(disk, '/store/commitlog').get('/00000000000001048576') ?? original
@@ -281,7 +281,7 @@ describe('A store written by RocketMQ 5.3.3', () => {
     })
   }
 
-  it('has the index files that this store writes for the same keys', async () => {
+  it('has the index files that this store writes for the same keys [sweep]', async () => {
     const kept = openFixture('store-clean')
     const { clock, disk, log } = testHost()
     disk.mkdirSync('/store/index')

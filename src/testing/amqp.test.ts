@@ -24,7 +24,7 @@ describe('a test broker with AMQP', () => {
     await connection.close()
   })
 
-  it('serves at each member, keeps messages when the leader stops, and closes with 320', async () => {
+  it('serves at each member, keeps messages when the leader stops, and closes with 320 [sweep]', async () => {
     await using broker = await createTestBroker({ amqp: true, replicas: 3 })
     const first = await connect(broker.amqpUrls.find((url) => url !== broker.amqpUrl) ?? '')
     const channel = await first.createConfirmChannel()

@@ -30,7 +30,7 @@ describe('a test broker with MQTT', () => {
     await other.endAsync()
   })
 
-  it('serves at each member, and keeps a backlog when the leader stops', async () => {
+  it('serves at each member, and keeps a backlog when the leader stops [sweep]', async () => {
     await using broker = await createTestBroker({ mqtt: true, replicas: 3 })
     const first = await connectAsync(broker.mqttUrls.find((url) => url !== broker.mqttUrl) ?? '', LAMP)
     await first.subscribeAsync('lamp/set', { qos: 1 })

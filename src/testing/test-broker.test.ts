@@ -25,7 +25,7 @@ describe('a test broker', () => {
     assert.deepEqual(broker.messages('absent'), [])
   })
 
-  it('delivers a delayed message after the time was moved forward', async () => {
+  it('delivers a delayed message after the time was moved forward [sweep]', async () => {
     await using broker = await createTestBroker({ topics: ['reminders'] })
     const client = await broker.connect()
     const startMs = broker.nowMs
@@ -42,7 +42,7 @@ describe('a test broker', () => {
     assert.equal(broker.lag('g', 'reminders'), 0)
   })
 
-  it('keeps its messages across a restart, and clients reconnect', async () => {
+  it('keeps its messages across a restart, and clients reconnect [sweep]', async () => {
     await using broker = await createTestBroker({ topics: ['orders'] })
     const client = await broker.connect()
     const producer = client.producer()

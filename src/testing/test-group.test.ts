@@ -25,7 +25,7 @@ describe('a test broker with replicas', () => {
     assert.equal(broker.lag('nobody', 'orders'), 2)
   })
 
-  it('accepts no messages without a majority', async () => {
+  it('accepts no messages without a majority [sweep]', async () => {
     await using broker = await createTestBroker({ replicas: 3, topics: ['orders'] })
     await broker.stopMember()
     await broker.stopMember()

@@ -23,7 +23,7 @@ describe('a store and its history', () => {
     assert.deepEqual([tier.store.segments.bytes, await tier.bodies('a'), tier.status.faults], [0, sent, []])
   })
 
-  it('becomes the owner although the manifest names a lost object', async () => {
+  it('becomes the owner although the manifest names a lost object [sweep]', async () => {
     let tier = new TestTier()
     await tier.send('a', 100)
     await tier.offload()
@@ -37,7 +37,7 @@ describe('a store and its history', () => {
     assert.deepEqual([tier.status.role, tier.status.problem], ['owner', undefined])
   })
 
-  it('waits for an object that it has not adopted, and that is missing for a moment', async () => {
+  it('waits for an object that it has not adopted, and that is missing for a moment [sweep]', async () => {
     let tier = new TestTier()
     const sent = await tier.send('a', 200)
     await tier.offload()
@@ -54,7 +54,7 @@ describe('a store and its history', () => {
     assert.deepEqual([await tier.bodies('a'), tier.status.faults], [sent, []])
   })
 
-  it('takes the older members of a volume that reaches into its log, until it can take the volume', async () => {
+  it('takes the older members of a volume that reaches into its log, until it can take the volume [sweep]', async () => {
     const tier = new TestTier({ tier: { runsMax: 0 }, store: { commitLogFileBytes: 8192 } })
     for (let round = 0; round < 40; round++) {
       for (const topic of 'abcde') await tier.send(topic, 2, 600)
@@ -77,7 +77,7 @@ describe('a store and its history', () => {
     assert.deepEqual(await adopted(volume.logEnd, false), [false, true])
   })
 
-  it('has no gap if expired messages return with a longer retention', async () => {
+  it('has no gap if expired messages return with a longer retention [sweep]', async () => {
     const retention = { tieredHours: 0.1 }
     let tier = new TestTier({ retention })
     await tier.send('big', 800)
@@ -112,7 +112,7 @@ describe('a store and its history', () => {
     assert.deepEqual([await tier.bodies('a'), await tier.bodies('b')], sent)
   })
 
-  it('frees an expired log file without room to sort it', async () => {
+  it('frees an expired log file without room to sort it [sweep]', async () => {
     const tier = new TestTier({
       retention: { fileReservedHours: 0.02, tieredHours: 0.02 },
       capacityBytes: 32 * 2 ** 20,

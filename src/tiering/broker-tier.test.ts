@@ -22,7 +22,7 @@ describe('a broker with a bucket', () => {
     assert.deepEqual([tier.status.lagBytes, tier.problems], [0, []])
   })
 
-  it('keeps local files for fileReservedTime, and objects for the time of the tier', async () => {
+  it('keeps local files for fileReservedTime, and objects for the time of the tier [sweep]', async () => {
     const tier = new TestTier({
       retention: { fileReservedHours: 2, tieredHours: 3 },
       tier: { intervalMs: 60_000 },
@@ -40,7 +40,7 @@ describe('a broker with a bucket', () => {
     assert.equal(tier.store.queues.existing('orders', 0)?.localStart, 100)
   })
 
-  it('refuses sends on a full disk during an outage, and deletes nothing', async () => {
+  it('refuses sends on a full disk during an outage, and deletes nothing [sweep]', async () => {
     const tier = new TestTier({
       capacityBytes: 8 * 2 ** 20,
       retention: { fileReservedHours: 72 },
@@ -62,7 +62,7 @@ describe('a broker with a bucket', () => {
     )
   })
 
-  it('frees uploaded files while an upload hangs', async () => {
+  it('frees uploaded files while an upload hangs [sweep]', async () => {
     const tier = new TestTier({
       capacityBytes: 16 * 2 ** 20,
       retention: { fileReservedHours: 72 },
@@ -120,7 +120,7 @@ describe('a broker with a bucket', () => {
     assert.deepEqual(known, { id: (await tier.published()).manifest.owner })
   })
 
-  it('lets neither an empty store nor an older copy write', async () => {
+  it('lets neither an empty store nor an older copy write [sweep]', async () => {
     const tier = new TestTier()
     await tier.send('orders', 10)
     await tier.offload()

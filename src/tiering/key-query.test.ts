@@ -19,7 +19,7 @@ async function withSegments(count: number): Promise<TestTier> {
 }
 
 describe('a query by key in the bucket', () => {
-  it('finds the oldest messages of a long history within the timeout of clients', async () => {
+  it('finds the oldest messages of a long history within the timeout of clients [sweep]', async () => {
     const tier = await withSegments(270)
     assert.ok(tier.store.segments.all.flatMap(leavesOf).length >= 270)
     tier.setReads({ delayMs: 500 })
@@ -27,7 +27,7 @@ describe('a query by key in the bucket', () => {
     assert.equal((await tier.clock.advanceUntilSettled(found, 15_000)).length, 64)
   })
 
-  it('ends at its budget only if the caller learns where to continue', async () => {
+  it('ends at its budget only if the caller learns where to continue [sweep]', async () => {
     let tier = await withSegments(40)
     tier.setReads({ delayMs: 3000 })
     const gaps: unknown[] = []

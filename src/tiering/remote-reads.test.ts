@@ -39,7 +39,7 @@ describe('consumers of remote messages', () => {
       assert.deepEqual(told, ['1 messages', 'none', '5 messages'])
     })
 
-  it('keep popped messages over a start in an outage, and redeliver local ones first', async () => {
+  it('keep popped messages over a start in an outage, and redeliver local ones first [sweep]', async () => {
     let tier = new TestTier()
     await tier.send('orders', 2, 0)
     await tier.offload()
@@ -62,7 +62,7 @@ describe('consumers of remote messages', () => {
     assert.deepEqual(await tier.bodies('%DLQ%billing'), ['orders-1'])
   })
 
-  it('deliver and expire the backlogs of queues after an outage', async () => {
+  it('deliver and expire the backlogs of queues after an outage [sweep]', async () => {
     const tier = new TestTier()
     const engine = tier.broker.queues
     const dead: string[] = []
@@ -90,7 +90,7 @@ describe('consumers of remote messages', () => {
     assert.deepEqual([receiver.bodies.length, dead, engine.totals.lost], [62, ['due'], 0])
   })
 
-  it('resume sessions in an outage, and send their backlog and retained messages afterwards', async () => {
+  it('resume sessions in an outage, and send their backlog and retained messages afterwards [sweep]', async () => {
     let tier = new TestTier()
     const connect = async (name: string, filter: string) => {
       const link = new TestLink(tier.broker.sessions, name)
@@ -170,7 +170,7 @@ describe('work that needs no bucket', () => {
     assert.deepEqual([(await new TestProducers(tier.test).send()).kind, reads.count], ['duplicate', 0])
   })
 
-  it('moves starts within remote runs in the background, and over whole runs in an outage', async () => {
+  it('moves starts within remote runs in the background, and over whole runs in an outage [sweep]', async () => {
     const tier = new TestTier()
     tier.topic('orders', { 'retention.ms': '900000' })
     await tier.send('orders', 2)
@@ -190,7 +190,7 @@ describe('work that needs no bucket', () => {
 })
 
 describe('remote runs', () => {
-  it('stay in a topic that becomes compacted, with the tombstones of their values', async () => {
+  it('stay in a topic that becomes compacted, with the tombstones of their values [sweep]', async () => {
     const tier = new TestTier()
     const { broker, store } = tier
     tier.topic('orders')
@@ -214,7 +214,7 @@ describe('remote runs', () => {
     assert.deepEqual(await values(), [])
   })
 
-  it('serve lite topics after a start in an outage', async () => {
+  it('serve lite topics after a start in an outage [sweep]', async () => {
     let tier = new TestTier()
     const fixture = () => Object.assign(new LiteFixture(), { test: tier.test })
     await fixture().declare().send('a1', 'a2')
@@ -254,7 +254,7 @@ describe('remote runs', () => {
     assert.equal(receiver.got.length, 1)
   })
 
-  it('have blocks of the same rough size in a volume', async () => {
+  it('have blocks of the same rough size in a volume [sweep]', async () => {
     const tier = new TestTier({ tier: { runsMax: 1 }, store: { commitLogFileBytes: 1024 * 1024 } })
     for (let round = 0; round < 24; round++) {
       await tier.send('orders', 50, 20_000)
@@ -269,7 +269,7 @@ describe('remote runs', () => {
     assert.ok(folded && plain && folded < 2 * plain, `${folded} and ${plain} bytes`)
   })
 
-  it('let timers and delays continue after a kill in an outage', async () => {
+  it('let timers and delays continue after a kill in an outage [sweep]', async () => {
     let tier = new TestTier({ capacityBytes: 4 * 1024 * 1024, store: { commitLogFileBytes: 262_144 } })
     tier.topic('due')
     for (const properties of [{ TIMER_DELAY_SEC: '100' }, { DELAY: '6' }, { DELAY: '1' }])

@@ -42,7 +42,7 @@ describe('local retention', () => {
   })
 })
 
-describe('remote messages', () => {
+describe('remote messages [sweep]', () => {
   it('expire in the same pass as local ones, with one search for their block', async (t) => {
     const tier = new TestTier()
     tier.topic('remote', { 'retention.ms': '300000' })

@@ -91,7 +91,7 @@ describe('advertisedAddress', () => {
     assert.equal(`127.0.0.1:${Number.parseInt(offsetMessageId.slice(8, 16), 16)}`, front.address)
   })
 
-  it('need not be reachable for a slave, nor for a change of the master', async (t) => {
+  it('need not be reachable for a slave, nor for a change of the master [sweep]', async (t) => {
     const [ofMaster, ofSlave] = [await closedAddress(), await closedAddress()]
     const system = await TestSystem.start(t, { settings: { advertisedAddress: ofMaster } })
     const cli = new TestCli(system)
@@ -104,7 +104,7 @@ describe('advertisedAddress', () => {
     await until(async () => (await doctor(system, 'broker broker-a')).startsWith(`yes: ${ofSlave} `))
   })
 
-  it('need not be reachable for the dashboard of a broker whose NameServer is elsewhere', async (t) => {
+  it('need not be reachable for the dashboard of a broker whose NameServer is elsewhere [sweep]', async (t) => {
     const { namesrv } = await outside(t, await TestSystem.start(t))
     const address = await closedAddress()
     const server = new ServerProcess(t, [
@@ -124,7 +124,7 @@ describe('advertisedAddress', () => {
 })
 
 describe('doctor', () => {
-  it('tells whether the address of a broker leads to it', async (t) => {
+  it('tells whether the address of a broker leads to it [sweep]', async (t) => {
     const front = await mapping(t)
     const system = await TestSystem.start(t, { settings: { advertisedAddress: front.address } })
     const [far, what] = [await outside(t, system), 'address of broker-a']
@@ -203,7 +203,7 @@ describe('doctor', () => {
     )
   })
 
-  it('tests the address for gRPC with TLS if that is enforced', async (t) => {
+  it('tests the address for gRPC with TLS if that is enforced [sweep]', async (t) => {
     const [front, { http: port }] = [await mapping(t), await freePorts()]
     const settings = {
       ...{ ...MUTUAL_TLS, tlsServerNeedClientAuth: 'none' },

@@ -114,7 +114,7 @@ describe('a broker that receives invalid data', () => {
     }
   })
 
-  it('keeps running after ten thousand damaged requests, with all stored messages', async (t) => {
+  it('keeps running after ten thousand damaged requests, with all stored messages [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const client = await system.client()
     const producer = client.producer()
@@ -144,7 +144,7 @@ describe('a broker that receives invalid data', () => {
     for (let i = 0; i < 50; i++) assert(seen.has(`kept ${i}`))
   })
 
-  it('limits the memory for a client that does not read its responses', async (t) => {
+  it('limits the memory for a client that does not read its responses [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const client = await system.client()
     const producer = client.producer({ compressBytesMin: 1e9 })

@@ -164,7 +164,7 @@ it('a message is sent to the master at the chosen address, and the error for ano
   system.log.faults.length = 0
 })
 
-it('what is deleted while a NameServer is down is reported as deleted, with a note about it', async (t) => {
+it('what is deleted while a NameServer is down is reported as deleted, with a note about it [sweep]', async (t) => {
   const system = await TestSystem.start(t)
   for (const words of ['topic create orders', 'topic create speed', 'group create billing'])
     await new TestCli(system).run(...words.split(' '))

@@ -141,7 +141,7 @@ describe('message browse', () => {
     assert.equal((await cli.run('message', 'export', 'orders')).exitCode, 1)
   })
 
-  it('pages through 1,000 queues', async (t) => {
+  it('pages through 1,000 queues [sweep]', async (t) => {
     const { cli, client } = await started(t, 1000)
     const producer = client.producer()
     const bodies = Array.from({ length: 150 }, (_, i) => `m${i}`)

@@ -44,7 +44,7 @@ describe('access to a catalogue', { concurrency: 3 }, () => {
     await cli.json('cluster', 'move-catalogue', 'b')
   })
 
-  it('is left to the inner user at a waiting broker', async (t) => {
+  it('is left to the inner user at a waiting broker [sweep]', async (t) => {
     const { cli, cluster, run } = await guardedCluster(t, { a: 1, b: 1, c: 1 })
     const { address } = cluster.leader('b')
     await cluster.stop('a', 'b')
@@ -58,7 +58,7 @@ describe('access to a catalogue', { concurrency: 3 }, () => {
     assert.match(await run('cluster recover-catalogue --yes'), /[bc] keeps the catalogue now/)
   })
 
-  it('ends for a disputed user whom the asked broker lacks', async (t) => {
+  it('ends for a disputed user whom the asked broker lacks [sweep]', async (t) => {
     const { cluster, run } = await guardedCluster(t, { a: 1, b: 1 })
     await cluster.broker('a').catalogue.change((draft) => draft.set(DISPUTES, 'user:shop', { groups: ['b'] }))
     assert.match(await run('acl delete-user shop --yes'), /Deleted user shop on a, b/)
@@ -80,7 +80,7 @@ describe('access to a catalogue', { concurrency: 3 }, () => {
     assert.equal(secretAt(namesrv, 'root'), undefined, 'with --join')
   })
 
-  it('does not return with the old files of a new group', async (t) => {
+  it('does not return with the old files of a new group [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(
       t,
       {},

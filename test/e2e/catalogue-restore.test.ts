@@ -41,7 +41,7 @@ describe('a restored store with a catalogue', { concurrency: true }, () => {
   })
 
   for (const isLost of [false, true])
-    it(`does not serve as the keeper while a group is ${isLost ? 'lost' : 'down'}`, async (t) => {
+    it(`does not serve as the keeper while a group is ${isLost ? 'lost' : 'down'} [sweep]`, async (t) => {
       const [original, copy] = [
         await JoinedCluster.start(t, { a: 1, b: 1 }),
         await JoinedCluster.start(t, {}),

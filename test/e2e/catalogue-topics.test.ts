@@ -110,7 +110,7 @@ describe('topics in a catalogue', () => {
     )
   })
 
-  it('count as used by Kafka clients if that was before the adoption', async (t) => {
+  it('count as used by Kafka clients if that was before the adoption [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, {}, { kafkaListenPort: '0' })
     await cluster.prepare('a')
     await cluster.start('a')
@@ -143,7 +143,7 @@ describe('topics in a catalogue', () => {
     ])
   })
 
-  it('have a key in the same partition for Kafka clients and the command line', async (t) => {
+  it('have a key in the same partition for Kafka clients and the command line [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { kafkaListenPort: '0' })
     const { cli } = cluster
     await until(() =>
@@ -172,7 +172,7 @@ describe('topics in a catalogue', () => {
     )
   })
 
-  it('do not reach a program below the level of the catalogue', async (t) => {
+  it('do not reach a program below the level of the catalogue [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1 })
     await cluster
       .broker('a')
@@ -186,7 +186,7 @@ describe('topics in a catalogue', () => {
     )
   })
 
-  it('are created by the clients of each protocol, and work while the keeper is down', async (t) => {
+  it('are created by the clients of each protocol, and work while the keeper is down [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(
       t,
       { a: 1, b: 3 },

@@ -63,7 +63,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     assert.deepEqual([member?.machine, member?.zone, takesTopics], ['m4', 'z2', false])
   })
 
-  it('refuses clients at a starting broker while the keeper is down', async (t) => {
+  it('refuses clients at a starting broker while the keeper is down [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { kafkaListenPort: '0' })
     const [client, b] = [await cluster.client(), cluster.leader('b')]
     await client.admin.createTopic({ topic: 'orders', queueCount: 1 })
@@ -93,7 +93,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     assert.ok(b.system?.listeners?.port('kafka').gateway)
   })
 
-  it('lets a new broker wait for a stopped cluster, which returns on other ports', async (t) => {
+  it('lets a new broker wait for a stopped cluster, which returns on other ports [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { listenPort: '0' })
     await cluster.stop('a', 'b')
     await cluster.prepare('c')
@@ -103,7 +103,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await cluster.settled()
   })
 
-  it('names a running group and a slave that it cannot reach', async (t) => {
+  it('names a running group and a slave that it cannot reach [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     await cluster.add('a', 1, { brokerRole: 'SLAVE', brokerId: '1' })
     const [a, b, slave] = [cluster.leader('a'), cluster.leader('b'), cluster.members('a')[1] as RaftMember]
@@ -121,7 +121,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await write(cluster, 'a', 'four')
   })
 
-  it('promotes a slave without the keeper', async (t) => {
+  it('promotes a slave without the keeper [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     await cluster.add('b', 1, { brokerRole: 'SLAVE', brokerId: '1' })
     const slave = cluster.members('b')[1] as RaftMember
@@ -133,7 +133,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await serves(slave)
   })
 
-  it('hands the catalogue over, also for a group that missed it', async (t) => {
+  it('hands the catalogue over, also for a group that missed it [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1, c: 1 })
     const handTo = async (keeper: string): Promise<void> =>
       cluster
@@ -151,7 +151,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     assert.equal(noteAt(cluster.leader('c')), 'one')
   })
 
-  it('returns to its keeper after a probe from a replaced one', async (t) => {
+  it('returns to its keeper after a probe from a replaced one [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1, c: 1 })
     const a = cluster.leader('a')
     await a.stop()
@@ -163,7 +163,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await until(() => noteAt(cluster.leader('c')) === 'two')
   })
 
-  it('keeps a removed group out', async (t) => {
+  it('keeps a removed group out [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     await cluster.broker('a').catalogue.change((draft) => draft.delete(GROUPS, 'b'))
     await waits(cluster.leader('b'), /b was removed/)
@@ -174,7 +174,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await until(async () => (await admin.brokers()).length === 1)
   })
 
-  it('refuses a keeper from an old backup, and its history', async (t) => {
+  it('refuses a keeper from an old backup, and its history [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     const [a, backup] = [cluster.leader('a'), emptyDisk()]
     copyFolder(a.disk, '/store', backup)
@@ -189,7 +189,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     assert.equal(noteAt(cluster.leader('b')), 'one')
   })
 
-  it('founds no second catalogue unasked, and refuses another cluster id', async (t) => {
+  it('founds no second catalogue unasked, and refuses another cluster id [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     const a = cluster.leader('a')
     await a.stop()
@@ -208,7 +208,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     await waits(cluster.leader('b'), /has the cluster id \w+ instead of/)
   })
 
-  it('founds none beside an older broker, and leaves a used store outside', async (t) => {
+  it('founds none beside an older broker, and leaves a used store outside [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, {})
     await cluster.prepare('old')
     await cluster.start('old')
@@ -225,7 +225,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     assert.equal(cluster.broker('old').catalogue.isJoined, false)
   })
 
-  it('founds one catalogue if two founders start at once', async (t) => {
+  it('founds one catalogue if two founders start at once [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, {})
     for (const group of ['a', 'b']) await cluster.prepare(group, 1, { catalogueGroup: group })
     await cluster.start('a', 'b')
@@ -233,7 +233,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
     assert.deepEqual(cluster.broker('a').catalogue.position, cluster.broker('b').catalogue.position)
   })
 
-  it('waits for a watcher, which can start without the keeper and follows it to a new catalogue', async (t) => {
+  it('waits for a watcher, which can start without the keeper and follows it to a new catalogue [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     const { log, namesrv } = cluster.test
     const host = realHost(log)
@@ -320,7 +320,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
   })
 })
 
-describe('Raft groups with a catalogue', () => {
+describe('Raft groups with a catalogue [sweep]', () => {
   it('elect leaders and restart members while the keeper is down', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1 })
     await cluster.add('b', 3)

@@ -408,7 +408,7 @@ describe('the command line', () => {
     assert.deepEqual([bad.exitCode, /topics\.t\.readQueues/.test(bad.error)], [2, true])
   })
 
-  it('shows the trace of a message', async (t) => {
+  it('shows the trace of a message [sweep]', async (t) => {
     const system = await TestSystem.start(t, { settings: { traceTopicEnable: 'true' } })
     const cli = new TestCli(system)
     await cli.run('topic', 'create', 'orders', '--queues', '1')
@@ -439,7 +439,7 @@ describe('the command line', () => {
     })
   })
 
-  it('creates users and permissions as super user', async (t) => {
+  it('creates users and permissions as super user [sweep]', async (t) => {
     const settings = {
       authenticationEnabled: 'true',
       authorizationEnabled: 'true',
@@ -519,7 +519,7 @@ describe('the command line', () => {
     assert.deepEqual(await cli.json('acl', 'list'), [])
   })
 
-  it('measures a cluster at a rate, and counts only messages of this run', async (t) => {
+  it('measures a cluster at a rate, and counts only messages of this run [sweep]', async (t) => {
     const { cli } = await withTopic(t)
     for (const due of ['ternmq-bench-1 9000000000000000', '9000000000000000'])
       await cli.run('message', 'send', 'orders', 'old', '--property', `BENCH_DUE_US=${due}`)

@@ -59,7 +59,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     )
   })
 
-  it('close with 320 when a follower or a leader on the way stops', async (t) => {
+  it('close with 320 when a follower or a leader on the way stops [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 3, b: 3 }, { amqpListenPort: '0' })
     const follower = cluster.members('b').find((member) => member !== cluster.leader('b'))
     const leader = cluster.leader('b')
@@ -75,7 +75,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     }
   })
 
-  it('are reached through a follower whose leader has no port', async (t) => {
+  it('are reached through a follower whose leader has no port [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 3 })
     const follower = cluster.members('b').find((member) => member !== cluster.leader('b'))
     await follower?.stop()
@@ -84,7 +84,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     await (await connect(`amqp://${addressAt(follower?.system, 'amqp')}`)).close()
   })
 
-  it('keep MQTT sessions with /', async (t) => {
+  it('keep MQTT sessions with / [sweep]', async (t) => {
     const { at, cli, cluster } = await start(t)
     assert.match((await cluster.cli.run('vhost', 'create', '/', '--broker', 'b')).out, /is now on b/)
     const device = await connectAsync(`mqtt://${at('mqtt')}`, {
@@ -102,7 +102,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     await assert.rejects(cli('vhost create / --broker a'), /has queues, sessions/)
   })
 
-  it('are in the lists of the API and the commands, which name a group that is down', async (t) => {
+  it('are in the lists of the API and the commands, which name a group that is down [sweep]', async (t) => {
     const { api, cli, cluster, open } = await start(t)
     const queues = ['/', 'own', 'shop'].map((vhost) => ({ vhost, name: 'q', durable: true }))
     await api.expect(204, 'guest POST definitions', { vhosts: [{ name: 'own' }], queues })
@@ -136,7 +136,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     assert.equal((await hosts())[2], 'shop b 0')
   })
 
-  it("apply the client's address, certificate and permissions", async (t) => {
+  it("apply the client's address, certificate and permissions [sweep]", async (t) => {
     const { api, at, open } = await start(t, {
       ...{ tlsServerCertPath: testPemPath('server.pem'), tlsServerKeyPath: testPemPath('server.key') },
       ...{ tlsServerTrustCertPath: testPemPath('ca.pem'), tlsServerNeedClientAuth: 'optional' },
@@ -162,7 +162,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     assert.match(String(await closed), /320/)
   })
 
-  it('come from amqpDefinitionsFile once, after a new group has joined', async (t) => {
+  it('come from amqpDefinitionsFile once, after a new group has joined [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1 })
     await cluster.prepare('b', 1, { amqpListenPort: '0', amqpDefinitionsFile: '/definitions.json' })
     const member = cluster.members('b')[0] ?? assert.fail()
@@ -178,7 +178,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     assert.equal(hostDirectory.has('shop'), false)
   })
 
-  it('take clients only from a broker', async (t) => {
+  it('take clients only from a broker [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { haSecret: 'the secret of the test' })
     const { admin } = await cluster.client()
     const ask = (code: number) =>

@@ -128,7 +128,7 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
   })
 
   for (const isLater of [false, true])
-    it(`keeps the default settings of a consumer group${isLater ? ' when a group joins later' : ''}`, async (t) => {
+    it(`keeps the default settings of a consumer group${isLater ? ' when a group joins later' : ''} [sweep]`, async (t) => {
       const { cluster, disputes, run } = await separate(t, { a: 1, b: 1 })
       const enabledAt = (name: string): string =>
         [...'ab'].filter((group) => cluster.broker(group).groups.get(name)?.consumeEnable).join('')
@@ -145,7 +145,7 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
       assert.deepEqual([enabledAt('off-a'), enabledAt('off-b'), await disputes()], ['ab', '', []])
     })
 
-  it('gives a lone group a catalogue only on request', async (t) => {
+  it('gives a lone group a catalogue only on request [sweep]', async (t) => {
     const { cluster, run } = await separate(t, { a: 1 })
     await run('cluster upgrade --yes')
     assert.match(await run('cluster upgrade --keeper a --expect a,b --yes', 1), /b is not registered/)
@@ -154,7 +154,7 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
     assert.equal(cluster.broker('a').catalogue.isKeeper, true)
   })
 
-  it('continues after an interruption, and undoes no change in between', async (t) => {
+  it('continues after an interruption, and undoes no change in between [sweep]', async (t) => {
     const { cli, cluster, disputes, holders, run } = await separate(t, { a: 1, b: 1 })
     await run('acl create-user ann --password secret')
     await run('topic create orders --queues 2')
@@ -175,7 +175,7 @@ describe('ternmq cluster upgrade', { concurrency: true }, () => {
   })
 
   for (const hasOwn of [false, true])
-    it(`adopts a later group ${hasOwn ? 'with' : 'without'} a catalogue, which has what was deleted`, async (t) => {
+    it(`adopts a later group ${hasOwn ? 'with' : 'without'} a catalogue, which has what was deleted [sweep]`, async (t) => {
       const { cluster, disputes, holders, run, start } = await separate(t, { a: 1, b: 1 })
       await run('acl create-user ann --password secret')
       await run('topic create orders --broker b')
@@ -245,7 +245,7 @@ describe('the keeper of the catalogue', { concurrency: true }, () => {
     return test
   }
 
-  it('moves to another group, which a restored follower finds', async (t) => {
+  it('moves to another group, which a restored follower finds [sweep]', async (t) => {
     const { backUp, cluster, holders, run } = await joined(t, { a: 1, b: 1, c: 1 })
     const restore = backUp('c')
     assert.match(await run('cluster recover-catalogue --yes', 1), /keeper a works/)
@@ -279,7 +279,7 @@ describe('the keeper of the catalogue', { concurrency: true }, () => {
   })
 
   for (const isAlone of [false, true])
-    it(`brings no deleted user back after a restore${isAlone ? ' and further changes [sweep]' : ''}`, async (t) => {
+    it(`brings no deleted user back after a restore${isAlone ? ' and further changes [sweep]' : ''} [sweep]`, async (t) => {
       const { backUp, cluster, holders, run, start } = await joined(t, { a: 1, b: 1 })
       const restore = backUp('a')
       await run('acl delete-user ann --yes')

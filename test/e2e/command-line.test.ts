@@ -53,7 +53,7 @@ describe('help', () => {
     })
   }
 
-  it('of ternmq lists all nouns below their headings, also those that start a server', async (t) => {
+  it('of ternmq lists all nouns below their headings, also those that start a server [sweep]', async (t) => {
     const help = await helpOf(t, ['--help'])
     assert.match(help, /RocketMQ, Kafka, RabbitMQ, ActiveMQ and MQTT/)
     const groups = new Map(
@@ -104,7 +104,7 @@ describe('ternmq start', () => {
     assert.match(stderr, /typographic quotes/)
   })
 
-  it('prints its addresses as text on a terminal', async (t) => {
+  it('prints its addresses as text on a terminal [sweep]', async (t) => {
     const args = ['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t), '--log-format', 'text']
     const server = new ServerProcess(t, args)
     await server.printed(/Ctrl\+C/)
@@ -115,7 +115,7 @@ describe('ternmq start', () => {
     assert.equal((await ended).code, 0)
   })
 
-  it('survives the end of a session, as servers that were started with nohup do', async (t) => {
+  it('survives the end of a session, as servers that were started with nohup do [sweep]', async (t) => {
     const args = ['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t)]
     const server = new ServerProcess(t, args)
     const { http } = await server.logged('ready')
@@ -125,7 +125,7 @@ describe('ternmq start', () => {
     assert.equal((await server.stop('SIGTERM')).code, 0)
   })
 
-  it('prints settings that it can read again', async (t) => {
+  it('prints settings that it can read again [sweep]', async (t) => {
     const dir = testFolder(t)
     const file = join(dir, 'broker.conf')
     const print = async (): Promise<string> => {
@@ -141,7 +141,7 @@ describe('ternmq start', () => {
     assert.equal(await print(), printed)
   })
 
-  it('reports a port that is in use, with its setting', async (t) => {
+  it('reports a port that is in use, with its setting [sweep]', async (t) => {
     const port = await takenPort(t)
     const dir = testFolder(t)
     for (const flag of ['--namesrv-port', '--http-port']) {
@@ -212,7 +212,7 @@ describe('ternmq start', () => {
 })
 
 describe('ternmq namesrv and ternmq broker', () => {
-  it('start separately and connect, with a broker.conf, YAML and environment variables', async (t) => {
+  it('start separately and connect, with a broker.conf, YAML and environment variables [sweep]', async (t) => {
     const dir = testFolder(t)
     const yaml = join(dir, 'namesrv.yaml')
     writeFileSync(yaml, `namesrvPort: 0\nstorePathRootDir: ${dir}/namesrv\n`)
@@ -241,7 +241,7 @@ describe('ternmq namesrv and ternmq broker', () => {
     assert.equal((await namesrv.stop('SIGTERM')).code, 0)
   })
 
-  it('say that no NameServer has the broker, until one has', async (t) => {
+  it('say that no NameServer has the broker, until one has [sweep]', async (t) => {
     const dir = testFolder(t)
     const { broker: listen, http, namesrv: port } = await freePorts()
     const at = ['--listen-port', String(listen), '--http-port', String(http), '--grpc-server-port', '0']
@@ -276,7 +276,7 @@ describe('ternmq namesrv and ternmq broker', () => {
     assert.match(stderr, /^ternmq: ignored noSuchSetting=\.\.\.: unknown setting$/m)
   })
 
-  it('refuse name=value if a settings file may not have it either', async (t) => {
+  it('refuse name=value if a settings file may not have it either [sweep]', async (t) => {
     for (const [word, message] of [
       ['enableControllerMode=true', /^ternmq: enableControllerMode=true is not supported: .*Set brokerRole/],
       ['storeType=defaultRocksDB', /^ternmq: storeType=defaultRocksDB is not supported/],
@@ -292,7 +292,7 @@ describe('ternmq namesrv and ternmq broker', () => {
     }
   })
 
-  it('accept all names of a settings file in name=value', async (t) => {
+  it('accept all names of a settings file in name=value [sweep]', async (t) => {
     const words = ['mapedFileSizeCommitLog=1048576', 'tls.server.mode=disabled', 'enableControllerMode=false']
     const { code, stdout } = await new ServerProcess(t, ['mqbroker', '-p', ...words]).ended
     assert.equal(code, 0)
@@ -314,7 +314,7 @@ describe('ternmq namesrv and ternmq broker', () => {
     assert.equal(stderr, '')
   })
 
-  it('print the resulting settings', async (t) => {
+  it('print the resulting settings [sweep]', async (t) => {
     const { code, stdout } = await new ServerProcess(t, ['broker', '-p', '--broker-name', 'b7']).ended
     assert.equal(code, 0)
     assert.match(stdout, /^brokerName=b7$/m)
@@ -323,7 +323,7 @@ describe('ternmq namesrv and ternmq broker', () => {
 })
 
 describe('ternmq export', () => {
-  it('writes to a file without a folder in its name', async (t) => {
+  it('writes to a file without a folder in its name [sweep]', async (t) => {
     const cwd = testFolder(t)
     const args = ['start', ...FREE_PORTS, '--store-path-root-dir', join(cwd, 'data')]
     const { clients } = await new ServerProcess(t, args).logged('ready', 'clients')

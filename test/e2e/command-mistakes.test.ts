@@ -81,7 +81,7 @@ it('an ordered topic gets a fixed queue list, and a hint when it has grown', asy
   assert.match(await said('topic order o'), /a:4/)
 })
 
-it('commands name typing errors', async (t) => {
+it('commands name typing errors [sweep]', async (t) => {
   const { cli, said } = await start(t)
   await said('message send orders paid')
   cli.files.set('twice.json', '[{"topicName":"d"},{"topicName":"d"}]')
@@ -146,7 +146,7 @@ it('wrong usage of check is UNKNOWN, and a folder is no file', async (t) => {
   assert.match((await new ServerProcess(t, words).ended).stderr, /is a folder/)
 })
 
-it('export does not replace a folder, and apply does not read one', async (t) => {
+it('export does not replace a folder, and apply does not read one [sweep]', async (t) => {
   const { system } = await start(t)
   const dir = testFolder(t)
   for (const words of [
@@ -156,7 +156,7 @@ it('export does not replace a folder, and apply does not read one', async (t) =>
     assert.match((await new ServerProcess(t, ['-n', system.namesrv, ...words]).ended).stderr, /is a folder/)
 })
 
-it('clients of ternmq start can send at once, also with needWaitForService', async (t) => {
+it('clients of ternmq start can send at once, also with needWaitForService [sweep]', async (t) => {
   const dir = testFolder(t)
   mkdirSync(join(dir, 'namesrv'))
   writeFileSync(join(dir, 'namesrv', 'dynamic.json'), '{"needWaitForService":"true"}')
@@ -173,7 +173,7 @@ it('clients of ternmq start can send at once, also with needWaitForService', asy
   assert.equal((await client.producer().send({ topic: 'orders', body: 'paid' })).status, 'SEND_OK')
 })
 
-it('Ctrl+C prints where to continue a file, also if it arrives twice', async (t) => {
+it('Ctrl+C prints where to continue a file, also if it arrives twice [sweep]', async (t) => {
   const { said, system } = await start(t)
   const path = join(testFolder(t), 'm.txt')
   writeFileSync(path, 'paid\n'.repeat(1000))

@@ -56,7 +56,7 @@ describe('bindings and filters in a catalogue', () => {
     )
   })
 
-  it('copy once with users, and across an election at the group of the host', async (t) => {
+  it('copy once with users, and across an election at the group of the host [sweep]', async (t) => {
     const { cluster, run } = await guardedCluster(
       t,
       { home: 3, far: 1 },

@@ -44,7 +44,7 @@ it('a default start listens on these ports only', async (t) => {
   await server.stop('SIGTERM')
 })
 
-it('--protocols opens the usual ports of each replica, unless a port is set', async (t) => {
+it('--protocols opens the usual ports of each replica, unless a port is set [sweep]', async (t) => {
   if (spawnSync('unshare', [...OWN_NETWORK, 'true']).status !== 0)
     return t.skip('requires a network namespace: Linux, unshare and iproute2')
   const cwd = testFolder(t)

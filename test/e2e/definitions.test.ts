@@ -36,7 +36,7 @@ describe('definitions', () => {
     await api.expect(401, 'guest GET whoami')
   })
 
-  it('are not imported again by the next leader', async (t) => {
+  it('are not imported again by the next leader [sweep]', async (t) => {
     const group = await RaftGroup.create(t, 3, { amqpDefinitionsFile: '/definitions.json' })
     for (const { disk } of group.members)
       writeWhole(disk.openSync('/definitions.json', 'create'), DEFINITIONS)
@@ -164,7 +164,7 @@ describe('ternmq import from a management API', () => {
     assert.ok(await from.get('own'))
   })
 
-  it('loses no message at its delivery limit, however often the target refuses it', async (t) => {
+  it('loses no message at its delivery limit, however often the target refuses it [sweep]', async (t) => {
     const [source, small, large] = [
       await amqpSite(t),
       await amqpSite(t, { maxMessageSize: '2000' }),

@@ -64,7 +64,7 @@ it('a device keeps its session from other users, and its backlog when its passwo
   assert.deepEqual(received, ['to/ann/1', 'to/ann/3'])
 })
 
-it("Mosquitto's files in the settings are the only source of users and rules", async (t) => {
+it("Mosquitto's files in the settings are the only source of users and rules [sweep]", async (t) => {
   const { cli, edit, logIn, settings, system } = await start(t)
   await (await logIn('ann')).endAsync()
   cli.files.set('other', `bob:${HASH}`).set('rules', 'topic a')
@@ -96,7 +96,7 @@ it("Mosquitto's files in the settings are the only source of users and rules", a
   await assert.rejects(system.startBroker(), /acl:1/)
 })
 
-it('a new leader imports its password file only if that is newer', async (t) => {
+it('a new leader imports its password file only if that is newer [sweep]', async (t) => {
   const group = await RaftGroup.createSteady(t, { mqttListenPort: '0', mqttPasswordFile: '/passwd' })
   const write = async ({ disk }: RaftMember, user: string): Promise<void> => {
     const beforeMs = Date.now()

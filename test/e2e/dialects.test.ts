@@ -68,7 +68,7 @@ it('TERN_GET_PROTOCOLS names the protocols with an open port', async (t) => {
 })
 
 describe('the names of Kafka in the tools', () => {
-  it('are accepted and shown', async (t) => {
+  it('are accepted and shown [sweep]', async (t) => {
     const { cli } = await setUp(t)
     cli.files.set('c.yaml', `topics: { ${TOPIC}: { perm: R } }\ngroups: { '${GROUP}': { retryMax: 3 } }`)
     for (const command of [
@@ -154,7 +154,7 @@ describe('the names of Kafka in the tools', () => {
     assert.equal((rows.find(({ topic }) => topic === 'a|3Ab') ?? assert.fail()).display?.topic, undefined)
   })
 
-  it('keep a blank before the star of a pattern', async (t) => {
+  it('keep a blank before the star of a pattern [sweep]', async (t) => {
     const { cli, system } = await setUp(t)
     for (const group of ['my app', 'mystery']) await cli.json('group', 'create', group)
     const target = new TestCli(await TestSystem.start(t))
@@ -175,7 +175,7 @@ describe('the names of Kafka in the tools', () => {
 })
 
 describe('the records of Kafka in the tools', () => {
-  it('are found by any key', async (t) => {
+  it('are found by any key [sweep]', async (t) => {
     const { cli } = await setUp(t)
     const bodies = async (...words: string[]): Promise<unknown[]> =>
       (await cli.json<Listed[]>('message', ...words)).map(({ body }) => body)
@@ -252,7 +252,7 @@ describe('the records of Kafka in the tools', () => {
 })
 
 describe('a key that a tool writes', () => {
-  it("goes to the partition of Kafka's producer when it is sent or rescued", async (t) => {
+  it("goes to the partition of Kafka's producer when it is sent or rescued [sweep]", async (t) => {
     const { assertPartitions, cli } = await setUp(t)
     for (const topic of [TOPIC, 'new.topic'])
       for (const key of [
@@ -293,7 +293,7 @@ describe('a key that a tool writes', () => {
     assert.deepEqual(rows.map((row) => Buffer.from(String(row.keyBase64), 'base64').toString()).sort(), keys)
   })
 
-  it('is rescued only to queues that can be read', async (t) => {
+  it('is rescued only to queues that can be read [sweep]', async (t) => {
     const { cli } = await setUp(t)
     await cli.json('topic', 'create', 'narrow', '--read-queues', '1', '--write-queues', '8')
     await cli.json('group', 'rescue', GROUP, TOPIC, '--into', 'narrow')
@@ -304,7 +304,7 @@ describe('a key that a tool writes', () => {
     )
   })
 
-  it('goes there when it is redriven', async (t) => {
+  it('goes there when it is redriven [sweep]', async (t) => {
     const { assertPartitions, cli, client } = await setUp(t)
     for (const { offsetId, storeHost } of await assertPartitions(TOPIC, 5)) {
       const offset = String(Number.parseInt(String(offsetId).slice(16), 16))
@@ -386,7 +386,7 @@ describe('the tools with Kafka clients', () => {
     )
   })
 
-  it('list producers and members, and refuse the preview of a reset that would be refused', async (t) => {
+  it('list producers and members, and refuse the preview of a reset that would be refused [sweep]', async (t) => {
     const { call, cli, kafka, producer } = await setUp(t)
     const listed = async (): Promise<string[]> =>
       (await cli.json<Listed[]>('client', 'list'))

@@ -75,7 +75,7 @@ describe('doctor --from', () => {
     assert.deepEqual(filesIn(`${home}/store`), before)
   })
 
-  it('names all refused keys, the default store of RocketMQ, and the size of its files', async (t) => {
+  it('names all refused keys, the default store of RocketMQ, and the size of its files [sweep]', async (t) => {
     const home = homeWith(t)
     const { failed } = await examine(t, home, [
       'storeType=defaultRocksDB',
@@ -95,7 +95,7 @@ describe('doctor --from', () => {
     for (const [index, pattern] of expected.entries()) assert.match(String(failed[index]), pattern)
   })
 
-  it('finds the broker that uses the store and the port', async (t) => {
+  it('finds the broker that uses the store and the port [sweep]', async (t) => {
     const home = testFolder(t)
     const server = new ServerProcess(t, ['start', ...FREE_PORTS, '--store-path-root-dir', `${home}/store`])
     const { broker, namesrv } = (await server.logged('ready')) as Record<string, { port: number }>
@@ -108,13 +108,13 @@ describe('doctor --from', () => {
     )
   })
 
-  it('names the command that converts a store of DLedger', async (t) => {
+  it('names the command that converts a store of DLedger [sweep]', async (t) => {
     const home = homeWith(t, 'store-dledger/dledger')
     const { failed } = await examine(t, home, [`storePathRootDir=${home}/store`])
     assert.match(failed.join('\n'), /^format: .*ternmq store convert/m)
   })
 
-  it('finds accounts beside the file, their mistakes, and the users that are not read', async (t) => {
+  it('finds accounts beside the file, their mistakes, and the users that are not read [sweep]', async (t) => {
     const home = homeWith(t)
     mkdirSync(`${home}/store/config/users`)
     writeFileSync(`${home}/store/config/users/CURRENT`, '')
@@ -131,7 +131,7 @@ describe('doctor --from', () => {
     )
   })
 
-  it('checks no store for a NameServer', async (t) => {
+  it('checks no store for a NameServer [sweep]', async (t) => {
     const { all, failed } = await examine(t, homeWith(t), [], 'namesrv.conf')
     assert.deepEqual(failed, [])
     assert.doesNotMatch(all, /^store/m)

@@ -89,7 +89,7 @@ describe("doctor's test message", () => {
     assert.match(`${row?.finding}; ${row?.todo}`, /does not let clients send.*brokerPermission 6/)
   })
 
-  it('is no failure for a user who may only look', async (t) => {
+  it('is no failure for a user who may only look [sweep]', async (t) => {
     const server = new ServerProcess(
       t,
       [
@@ -114,7 +114,7 @@ describe("doctor's test message", () => {
 })
 
 describe('members that contradict each other', () => {
-  it('are shown by doctor, group clients and a metric', async (t) => {
+  it('are shown by doctor, group clients and a metric [sweep]', async (t) => {
     const { cli, join, system } = await setUp(t)
     await join('A')
     const other = await join('B\u001b[2J')
@@ -143,7 +143,7 @@ describe('members that contradict each other', () => {
     assert.equal((await cli.json<unknown[]>('group', 'clients', 'g')).length, 2)
   })
 
-  it('do not include one client that reaches the leader of a Raft group through two members', async (t) => {
+  it('do not include one client that reaches the leader of a Raft group through two members [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const leader = await group.settled()
     await group.topic()
@@ -160,7 +160,7 @@ describe('members that contradict each other', () => {
   })
 })
 
-describe('doctor', () => {
+describe('doctor [sweep]', () => {
   it('finds more members than queues, unless the group pops', async (t) => {
     const { cli, join } = await setUp(t)
     await join('*')

@@ -62,7 +62,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     assert.deepEqual([shares('b'), cluster.broker('b').catalogue.get(GROUPS, 'a')], [['b 6'], undefined])
   })
 
-  it('waits for a consumer group that only another group knows, and counts again at the removal', async (t) => {
+  it('waits for a consumer group that only another group knows, and counts again at the removal [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     const { ok, waitsFor } = toolsOf(cluster)
     const [a, b] = [cluster.broker('a'), cluster.broker('b')]
@@ -87,7 +87,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await waitsFor(/removal waits.*b is not drained/)
   })
 
-  it('is undone by a cancellation', async (t) => {
+  it('is undone by a cancellation [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     const { ok, shares, waitsFor } = toolsOf(cluster)
     await ok('topic create orders --broker b --queues 1')
@@ -107,7 +107,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     }
   })
 
-  it('waits for consumed messages that a topic keeps, and is undone after its end', async (t) => {
+  it('waits for consumed messages that a topic keeps, and is undone after its end [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 })
     const { ok, refused, shares, waitsFor } = toolsOf(cluster)
     await ok('topic create orders --broker a --queues 1')
@@ -134,7 +134,7 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     assert.deepEqual(cluster.leader('a').texts(), ['again'])
   })
 
-  it('names what cannot move, and what the removal of a dead group loses', async (t) => {
+  it('names what cannot move, and what the removal of a dead group loses [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 1 }, { kafkaListenPort: '0' })
     const { ok, refused, shares } = toolsOf(cluster)
     await ok('topic create orders --broker b --attributes +message.type=FIFO')

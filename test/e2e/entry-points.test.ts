@@ -11,7 +11,7 @@ describe('the published entry points', () => {
     }
   })
 
-  it('share their error classes', async () => {
+  it('share their error classes [sweep]', async () => {
     const { createTestBroker }: typeof testing = await import('ternmq/testing')
     const { ClientError, Reject }: typeof client = await import('ternmq/client')
     await using broker = await createTestBroker({

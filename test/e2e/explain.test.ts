@@ -112,7 +112,7 @@ describe('message explain', () => {
     assert.equal(fate?.group, 'billing')
   })
 
-  it('frees the last filters of a group that has left the table without a request, as on a slave', async (t) => {
+  it('frees the last filters of a group that has left the table without a request, as on a slave [sweep]', async (t) => {
     const { system, client, cli, reaches } = await scene(t)
     const broker = system.broker ?? assert.fail()
     const filterOf = (group: string) => broker.clients.lastSubscriptions.get(group, 'orders')?.subString
@@ -132,7 +132,7 @@ describe('message explain', () => {
   })
 
   for (const kind of ['consumer', 'pop'] as const)
-    it(`judges by the filter with which a ${kind} has passed the message`, async (t) => {
+    it(`judges by the filter with which a ${kind} has passed the message [sweep]`, async (t) => {
       const { system, client, cli, reaches } = await scene(t)
       let count = 0
       const join = async (filter: string): Promise<Client> => {
@@ -222,7 +222,7 @@ describe('message explain', () => {
     await follow(cli, skipped)
   })
 
-  it('follows a message through its retries, its dead letter and a redrive', async (t) => {
+  it('follows a message through its retries, its dead letter and a redrive [sweep]', async (t) => {
     const { client, cli, reaches } = await scene(t, '0s 0s 0s 1h')
     const failing = async (group: string, retriesMax: number, state: string): Promise<Fate> => {
       const consumer = client.consumer({ group, topic: 'orders', from: 'earliest', filter: 'B', retriesMax })

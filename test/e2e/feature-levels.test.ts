@@ -57,7 +57,7 @@ describe('the release', () => {
 })
 
 describe('the feature level of a master and its slave', { concurrency: 2 }, () => {
-  it('is the newest in a new group', async (t) => {
+  it('is the newest in a new group [sweep]', async (t) => {
     const { cli, slave } = await pair(t, RELEASE, NEXT)
     const rows = await cli.json<Record<string, unknown>[]>('broker', 'replication')
     assert.deepEqual(
@@ -69,7 +69,7 @@ describe('the feature level of a master and its slave', { concurrency: 2 }, () =
     assert.match((await cli.run('cluster', 'upgrade', '--yes')).out, /nothing to upgrade/)
   })
 
-  it('is blocked, already in the dry run, for a user who may only read', async (t) => {
+  it('is blocked, already in the dry run, for a user who may only read [sweep]', async (t) => {
     const cli = new TestCli(await TestSystem.start(t, { settings: GUARDED }))
     cli.credentials = ROOT
     await cli.json('acl', 'create-user', 'ann', '--password', 'of-ann', '--with-namesrv')
@@ -78,7 +78,7 @@ describe('the feature level of a master and its slave', { concurrency: 2 }, () =
     assert.match((await cli.run('cluster', 'upgrade', '--dry-run')).out, /blocked.*permission/is)
   })
 
-  it('rises only by the command, when all replicas support it', async (t) => {
+  it('rises only by the command, when all replicas support it [sweep]', async (t) => {
     const { cli, copying, master, slave, test } = await pair(t, RELEASE, RELEASE_0_2)
     const blocked = await cli.run('cluster', 'upgrade', '--yes')
     assert.match(blocked.out, /slave .* runs TernMQ 0\.2\.0/)
@@ -100,7 +100,7 @@ describe('the feature level of a master and its slave', { concurrency: 2 }, () =
     assert.deepEqual([featuresOf(master).state, featuresOf(slave).state], [UPGRADED, UPGRADED])
   })
 
-  it('waits for a slave that has been down since before the master started', async (t) => {
+  it('waits for a slave that has been down since before the master started [sweep]', async (t) => {
     const { cli, master, slave } = await pair(t, RELEASE_0_2, RELEASE_0_2)
     await slave.stop()
     await master.stop()
@@ -134,7 +134,7 @@ describe('the feature level of a master and its slave', { concurrency: 2 }, () =
     assert.match((await cli.run('cluster', 'upgrade', '--yes')).out, /blocked.*runs TernMQ 0\.1\.0/s)
   })
 
-  it('is inherited by a new slave, which remembers its master after a takeover', async (t) => {
+  it('is inherited by a new slave, which remembers its master after a takeover [sweep]', async (t) => {
     const { cli, master, slave } = await pair(t, RELEASE_0_2)
     assert.deepEqual(featuresOf(slave).state, FIRST_LEVEL)
     await master.stop()
@@ -145,7 +145,7 @@ describe('the feature level of a master and its slave', { concurrency: 2 }, () =
     )
   })
 
-  it('waits for an absent slave of the former master after a takeover', async (t) => {
+  it('waits for an absent slave of the former master after a takeover [sweep]', async (t) => {
     const { cli, master, slave, test } = await pair(t)
     const sibling = (await groupOf(t, test, 3))[2] ?? assert.fail()
     await sibling.start()
@@ -174,7 +174,7 @@ describe('the feature level of a master and its slave', { concurrency: 2 }, () =
     ],
     ['a table', changeUnknownTable, /does not know the table/],
   ] as const)
-    it(`keeps later messages from a slave that lacks ${what}`, async (t) => {
+    it(`keeps later messages from a slave that lacks ${what} [sweep]`, async (t) => {
       const { master, slave, test } = await pair(t, NEXT)
       change(master)
       await (await test.client()).producer().send({ topic: 'orders', body: 'later' })
@@ -183,7 +183,7 @@ describe('the feature level of a master and its slave', { concurrency: 2 }, () =
     })
 })
 
-describe('the feature level of a Raft group', () => {
+describe('the feature level of a Raft group [sweep]', () => {
   it('is that of the oldest founder, is inherited, and rises when all members run', async (t) => {
     const group = await RaftGroup.create(t)
     const states = () => group.members.map((member) => featuresOf(member).state)

@@ -57,7 +57,7 @@ describe('consumers of a group', () => {
     assert(twice < 100, `${twice} of 900 were delivered more than once`)
   })
 
-  it('keep the order of each key during a rebalance, with one consumer per queue at a time', async (t) => {
+  it('keep the order of each key during a rebalance, with one consumer per queue at a time [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const clients = await clientsOf(system, 3)
     const [first] = clients

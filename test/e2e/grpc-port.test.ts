@@ -99,7 +99,7 @@ describe('the port for gRPC of a process', () => {
     assert.match(stderr, /is in use, but gRPC needs it.*--grpc-server-port/)
   })
 
-  it('stays the same when a slave becomes the master', async (t) => {
+  it('stays the same when a slave becomes the master [sweep]', async (t) => {
     const test = await TestSystem.start(t)
     const [, slave] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
     await slave.start({ grpcServerPort: '0' })
@@ -112,7 +112,7 @@ describe('the port for gRPC of a process', () => {
   })
 })
 
-it('a test broker serves gRPC if it is asked to, also after a restart', async (t) => {
+it('a test broker serves gRPC if it is asked to, also after a restart [sweep]', async (t) => {
   const [plain, broker] = [await createTestBroker(), await createTestBroker({ grpc: true })]
   t.after(() => Promise.all([plain.close(), broker.close()]))
   assert.equal(plain.grpcEndpoints, '')

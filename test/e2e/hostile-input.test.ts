@@ -194,7 +194,7 @@ describe('a broker with a hostile client', () => {
     assert.equal(await isServed(), true)
   })
 
-  it('does not decompress messages; the NameServer limits the size of decompressed bodies', async (t) => {
+  it('does not decompress messages; the NameServer limits the size of decompressed bodies [sweep]', async (t) => {
     const { system, peer } = await startSystem(t)
     const bomb = deflateSync(Buffer.alloc(64 * 1024 * 1024))
     const one = await peer()
@@ -411,7 +411,7 @@ describe('a broker with a hostile client', () => {
     assert.equal(system.broker?.locks.isHolding('absent', Date.now()), false)
   })
 
-  it('refuses large JSON bodies of clients without parsing them', async (t) => {
+  it('refuses large JSON bodies of clients without parsing them [sweep]', async (t) => {
     const { peer, isServed } = await startSystem(t)
     const one = await peer()
     const many = (unit: string): string => Array.from({ length: 300_000 }, () => unit).join()
@@ -430,7 +430,7 @@ describe('a broker with a hostile client', () => {
     assert.equal(await isServed(), true)
   })
 
-  it('forgets the previous client id when a connection sends a new one', async (t) => {
+  it('forgets the previous client id when a connection sends a new one [sweep]', async (t) => {
     const { system, peer } = await startSystem(t)
     const one = await peer()
     const beat = (clientID: string, groups: readonly string[]) =>

@@ -204,12 +204,12 @@ it('with shards, a new user can log in, has only its own rights, and loses its s
   assert.doesNotMatch((await server.stop('SIGTERM')).stdout, /ann-secret|root-secret/)
 })
 
-it('a dashboard that is turned off has no routes', async (t) => {
+it('a dashboard that is turned off has no routes [sweep]', async (t) => {
   const { call } = await started(t, ['--dashboard-mode=disabled'])
   for (const route of ['/', 'session']) assert.match((await call(route)).message ?? '', /no such route/)
 })
 
-it('users with few rights see no messages of other topics, and learn why a call has failed', async (t) => {
+it('users with few rights see no messages of other topics, and learn why a call has failed [sweep]', async (t) => {
   const { call } = await started(t, [], {
     TERNMQ_AUTHENTICATION_ENABLED: 'true',
     TERNMQ_AUTHORIZATION_ENABLED: 'true',

@@ -58,7 +58,7 @@ describe('--if-exists', () => {
     )
   })
 
-  it('deletes what exists, and succeeds where the command fails without it', async (t) => {
+  it('deletes what exists, and succeeds where the command fails without it [sweep]', async (t) => {
     const cli = new TestCli(await TestSystem.start(t, { settings: GUARDED }))
     cli.credentials = ROOT
     await succeeds(cli, 'acl create-user shop --password long-enough')
@@ -117,7 +117,7 @@ describe('--if-exists', () => {
   })
 })
 
-it('acl revoke --with-namesrv removes a permission that only the NameServer still has', async (t) => {
+it('acl revoke --with-namesrv removes a permission that only the NameServer still has [sweep]', async (t) => {
   const system = await TestSystem.start(t, { settings: GUARDED })
   const cli = new TestCli(system)
   cli.credentials = ROOT

@@ -149,7 +149,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
     assert.deepEqual([offset, metadata], [2, 'stream time'])
   })
 
-  it('names the queue of an open transaction, and continues when it has ended', async (t) => {
+  it('names the queue of an open transaction, and continues when it has ended [sweep]', async (t) => {
     const [source, target] = [await KafkaSide.start(t), await KafkaSide.start(t)]
     await source.create()
     await source.produce(['before'])
@@ -172,7 +172,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
   })
 
   for (const level of [4, 5])
-    it(`copies the retained records of a compacted topic at level ${level}, with its settings`, async (t) => {
+    it(`copies the retained records of a compacted topic at level ${level}, with its settings [sweep]`, async (t) => {
       const [source, target] = [await KafkaSide.start(t, EXPIRING), await KafkaSide.start(t)]
       if (level === 4) asOlderSettings(source.side.system.broker ?? assert.fail())
       await source.create({ 'cleanup.policy': 'compact' })
@@ -201,7 +201,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
       assert.deepEqual(target.side.offsets('billing'), [1])
     })
 
-  it('deletes what an older source hides from Kafka consumers, unless a group has not read it', async (t) => {
+  it('deletes what an older source hides from Kafka consumers, unless a group has not read it [sweep]', async (t) => {
     const [source, target] = [await KafkaSide.start(t), await KafkaSide.start(t)]
     const broker = source.side.system.broker ?? assert.fail()
     asOlderSettings(broker)
@@ -234,7 +234,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
     assert.deepEqual(target.settings, { 'retention.ms': '60000' })
   })
 
-  it('pulls from a source that lacks these requests, and reports what has expired there', async (t) => {
+  it('pulls from a source that lacks these requests, and reports what has expired there [sweep]', async (t) => {
     const [source, target] = [await KafkaSide.start(t, EXPIRING), await KafkaSide.start(t)]
     source.hideKafkaFrom(target.side)
     await source.create()
@@ -257,7 +257,7 @@ describe('the settings of Kafka topics in a cluster file', () => {
     return cli.run('apply', 'cluster.yaml')
   }
 
-  it('are exported, applied, described, kept and removed', async (t) => {
+  it('are exported, applied, described, kept and removed [sweep]', async (t) => {
     const [source, target] = [await KafkaSide.start(t), await KafkaSide.start(t)]
     await source.create(SETTINGS)
     const { out } = await source.side.cli.run('export')

@@ -134,7 +134,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     )
   })
 
-  it('claims no more than was chosen, and refuses a choice of nothing', async (t) => {
+  it('claims no more than was chosen, and refuses a choice of nothing [sweep]', async (t) => {
     const { source, target } = await startPair(t)
     const run = (...flags: string[]): ReturnType<TestCli['run']> =>
       target.cli.run('import', source.system.namesrv, ...flags)
@@ -149,7 +149,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.match((await run()).out, /has all messages of the source/)
   })
 
-  it('translates the offsets of a queue that does not begin at 0, and never moves a group back', async (t) => {
+  it('translates the offsets of a queue that does not begin at 0, and never moves a group back [sweep]', async (t) => {
     const settings = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
     const { source, target } = await startPair(t, { source: { settings } })
     const filler = numbered(40).map((name) => name.padEnd(3000))
@@ -166,7 +166,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.deepEqual(await target.texts(), [[...filler.slice(first), 'late']])
   })
 
-  it('reports in every later run that a message had no room for the mark', async (t) => {
+  it('reports in every later run that a message had no room for the mark [sweep]', async (t) => {
     const { source, target } = await startPair(t, { queueCount: 2 })
     const sendFull = (queueId: number): Promise<unknown> =>
       source.client
@@ -194,7 +194,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.deepEqual(await target.texts(), [['first', 'after', 'late'], ['late']])
   })
 
-  it('reports in every later run that messages have expired before their import', async (t) => {
+  it('reports in every later run that messages have expired before their import [sweep]', async (t) => {
     const settings = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
     const { source, target } = await startPair(t, { source: { settings } })
     await source.send(['first'])
@@ -265,7 +265,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.equal(exitCode, 0)
   })
 
-  it('takes retries, dead letters and delays, which arrive once although the source delivers them too', async (t) => {
+  it('takes retries, dead letters and delays, which arrive once although the source delivers them too [sweep]', async (t) => {
     const [sourceClock, targetClock] = [new FastClock(), new FastClock()]
     const settings = {
       messageDelayLevel: '1h 1h 1h',
@@ -329,7 +329,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.deepEqual(await target.texts('%DLQ%billing'), [['dead']])
   })
 
-  it('brings the delays back that were deleted with their topic at the target, and no others', async (t) => {
+  it('brings the delays back that were deleted with their topic at the target, and no others [sweep]', async (t) => {
     const clock = new FastClock()
     const { source, target } = await startPair(t, { source: { clock }, target: { clock } })
     for (const [index, body] of ['deleted', 'next', 'waiting'].entries())
@@ -354,7 +354,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.equal((await target.import(source)).messages, 3)
   })
 
-  it('is complete while the source delivers delays that were taken', async (t) => {
+  it('is complete while the source delivers delays that were taken [sweep]', async (t) => {
     const clock = new FastClock()
     const { source, target } = await startPair(t, { source: { clock } })
     for (let hours = 1; hours <= 8; hours++)
@@ -370,7 +370,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
   })
 
   for (const count of [1, 3])
-    it(`refuses a queue of 2 that the source has replaced by ${count} between two rounds`, async (t) => {
+    it(`refuses a queue of 2 that the source has replaced by ${count} between two rounds [sweep]`, async (t) => {
       const { source, target } = await startPair(t)
       await source.send(['a', 'b'])
       target.cli.clock = new HastyClock()
@@ -385,7 +385,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
       assert.deepEqual([exitCode, await target.texts()], [1, [['a', 'b']]])
     })
 
-  it('refuses a queue that the source has replaced by as many messages', async (t) => {
+  it('refuses a queue that the source has replaced by as many messages [sweep]', async (t) => {
     const { source, target } = await startPair(t)
     await source.send(['a', 'b'])
     await target.import(source)
@@ -410,7 +410,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.deepEqual([state, notTaken, messages], ['complete', [], 1])
   })
 
-  it('reports queues on another broker of the target, which move the keys', async (t) => {
+  it('reports queues on another broker of the target, which move the keys [sweep]', async (t) => {
     const { source, target } = await startPair(t)
     await target.system.addBroker('broker-b')
     await target.cli.json('topic', 'create', 'orders', '--queues', '1')
@@ -419,7 +419,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.doesNotMatch(notTakenText(await target.import(source)), /topic orders/)
   })
 
-  it('does not redrive what an earlier cluster has redriven', async (t) => {
+  it('does not redrive what an earlier cluster has redriven [sweep]', async (t) => {
     const { source, target } = await startPair(t)
     const third = await Side.start(t)
     const kill = async (
@@ -463,7 +463,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.match(await redrive(third), /redriven 2 skipped 2/)
   })
 
-  it('reports popped messages and transactions only while they are open, and only the chosen ones', async (t) => {
+  it('reports popped messages and transactions only while they are open, and only the chosen ones [sweep]', async (t) => {
     const { source, target } = await startPair(t)
     await source.client.admin.createTopic({ topic: 'payments', queueCount: 1 })
     await source.send(numbered(3))
@@ -485,7 +485,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.equal((await target.import(source, ['--topics', 'orders'])).state, 'complete')
   })
 
-  it('refuses a topic with other messages, and moves no group past one', async (t) => {
+  it('refuses a topic with other messages, and moves no group past one [sweep]', async (t) => {
     const { source, target } = await startPair(t)
     await source.send(['a', 'b'])
     await target.client.admin.createTopic({ topic: 'orders', queueCount: 1 })
@@ -576,7 +576,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     })
   })
 
-  it('gives accounts of ACL 1.0 to the replicas too, and reports one that fails', async (t) => {
+  it('gives accounts of ACL 1.0 to the replicas too, and reports one that fails [sweep]', async (t) => {
     const { source, target } = await startPair(t)
     await target.system.startSlave()
     const servers = new Cluster(target.client)

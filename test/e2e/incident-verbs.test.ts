@@ -60,7 +60,7 @@ describe('message resend', () => {
     await cli.fails('message resend %DLQ%billing --queue 0 --offset 0', /dlq redrive billing/)
   })
 
-  it('keeps the keys, headers and tombstones of Kafka records, which topic purge deletes', async (t) => {
+  it('keeps the keys, headers and tombstones of Kafka records, which topic purge deletes [sweep]', async (t) => {
     const system = await TestSystem.start(t, { settings: PORTS })
     const [cli, user] = [new Operator(system), await kafkaUser(system.addressOf('kafka'))]
     t.after(() => user.close())
@@ -77,7 +77,7 @@ describe('message resend', () => {
 })
 
 describe('topic purge', () => {
-  it('needs the right to delete, and keeps the topic and its offsets', async (t) => {
+  it('needs the right to delete, and keeps the topic and its offsets [sweep]', async (t) => {
     const { cli, system } = await start(t)
     await cli.does(
       'acl create-user shop --password shop-secret',
@@ -120,7 +120,7 @@ describe('the preview of topic purge', () => {
 })
 
 describe('client close', () => {
-  it('closes the listed connections of each protocol', async (t) => {
+  it('closes the listed connections of each protocol [sweep]', async (t) => {
     const { cli, system } = await start(t)
     for (const driver of drivers.filter(({ protocol }) =>
       /^(kafka|amqp|amqp10|openwire|stomp)$/.test(protocol),
@@ -143,7 +143,7 @@ describe('client close', () => {
 })
 
 describe('a Raft group', () => {
-  it('keeps a purge at the next leader, and closes the client of a follower', async (t) => {
+  it('keeps a purge at the next leader, and closes the client of a follower [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const { cli } = group
     await group.topic()

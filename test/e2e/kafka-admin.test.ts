@@ -61,7 +61,7 @@ describe("users, ACLs and quotas from Kafka's admin calls", () => {
     await expectEve(t, await group.crashLeader())
   })
 
-  it('pass a slave, which has them after a restart without its master', async (t) => {
+  it('pass a slave, which has them after a restart without its master [sweep]', async (t) => {
     const test = await TestSystem.start(t, { settings: SETTINGS })
     await test.stopBroker()
     const [master, slave] = await groupOf(t, test, 2)

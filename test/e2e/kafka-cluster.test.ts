@@ -53,7 +53,7 @@ describe('a Kafka cluster of several groups', { concurrency: true }, () => {
     assert.notEqual((await eventually(call)).name, former.name)
   })
 
-  it('keeps a follower ready that gets the port before its leader', async (t) => {
+  it('keeps a follower ready that gets the port before its leader [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1 })
     await cluster.add('a', 1, { ...KAFKA, brokerRole: 'SLAVE', brokerId: '1' })
     const listeners = cluster.members('a')[1]?.system?.listeners
@@ -61,7 +61,7 @@ describe('a Kafka cluster of several groups', { concurrency: true }, () => {
     assert.equal(listeners?.holdReason, undefined)
   })
 
-  it('merges with the upgrade when only one group has clients, and takes in a later port', async (t) => {
+  it('merges with the upgrade when only one group has clients, and takes in a later port [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, {})
     const run = async (line: string, exitCode = 0): Promise<string> => {
       const result = await cluster.cli.run(...line.split(' '))

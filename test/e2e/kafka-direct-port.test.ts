@@ -47,7 +47,7 @@ describe('kafkaDirectPort', { concurrency: true }, () => {
     await assertLists(port?.direct, [`127.0.0.1:${port?.direct?.port}`])
   })
 
-  it('lists the direct ports of all groups, at leaders, followers and slaves', async (t) => {
+  it('lists the direct ports of all groups, at leaders, followers and slaves [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1, b: 3 }, BOTH)
     await cluster.add('a', 1, { brokerRole: 'SLAVE', brokerId: '1' })
     const ports = portsOf(cluster, 'a', 'b')
@@ -56,7 +56,7 @@ describe('kafkaDirectPort', { concurrency: true }, () => {
         await eventually(() => assertLists(port[side], textsOf(ports.map((each) => each[side]))))
   })
 
-  it('lists the advertised address of a broker that lacks it', async (t) => {
+  it('lists the advertised address of a broker that lacks it [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1 }, BOTH)
     await cluster.add('b', 1, { kafkaDirectPort: '-1' })
     const [a, b] = portsOf(cluster, 'a', 'b')

@@ -81,7 +81,7 @@ describe('a member of a Kafka group', () => {
     await assertContinues(t, await group.crashLeader(), claim)
   })
 
-  it('continues at a promoted slave, where the command line shows it and does not move its group', async (t) => {
+  it('continues at a promoted slave, where the command line shows it and does not move its group [sweep]', async (t) => {
     const test = await TestSystem.start(t)
     await test.stopBroker()
     const [master, slave] = await groupOf(t, test, 2)

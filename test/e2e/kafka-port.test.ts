@@ -190,7 +190,7 @@ describe('the port for Kafka clients of a single broker', () => {
   })
 })
 
-describe('Kafka clients beside a broker of another name', () => {
+describe('Kafka clients beside a broker of another name [sweep]', () => {
   it('can neither use nor create its topics, and a change of their own topic does not spread it', async (t) => {
     const test = await TestSystem.start(t)
     const other = test.broker ?? assert.fail('there is no broker')
@@ -274,7 +274,7 @@ describe('Kafka clients beside a broker of another name', () => {
 })
 
 describe('Kafka clients of a master and its slave', () => {
-  it('learn both from each, and their ids stay when the slave comes and when they swap their roles', async (t) => {
+  it('learn both from each, and their ids stay when the slave comes and when they swap their roles [sweep]', async (t) => {
     const [test, master, slave] = await brokersOf(t, 2)
     await master.start(KAFKA)
     const [aloneId] = await untilLed(t, master, master, [master])
@@ -288,7 +288,7 @@ describe('Kafka clients of a master and its slave', () => {
     assert.equal(ofMaster.isClosed, true)
   })
 
-  it('get a slave that is down as an offline replica, and tools do not get it as a broker', async (t) => {
+  it('get a slave that is down as an offline replica, and tools do not get it as a broker [sweep]', async (t) => {
     const [, master, slave] = await brokersOf(t, 2)
     await master.start(KAFKA)
     await slave.start(KAFKA)
@@ -308,7 +308,7 @@ describe('Kafka clients of a master and its slave', () => {
     )
   })
 
-  it('get the running slave in the first response of a restarted master', async (t) => {
+  it('get the running slave in the first response of a restarted master [sweep]', async (t) => {
     const [, master, slave] = await brokersOf(t, 2)
     await master.start(KAFKA)
     await slave.start(KAFKA)
@@ -391,7 +391,7 @@ describe('Kafka clients of a Raft group', () => {
     }
   })
 
-  it('get no confirmation from a leader that is cut off, and are sent to the others', async (t) => {
+  it('get no confirmation from a leader that is cut off, and are sent to the others [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, KAFKA)
     const leader = await group.settled()
     const client = await clientOf(t, leader)

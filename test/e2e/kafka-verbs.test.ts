@@ -107,7 +107,7 @@ describe('verbs with an open Kafka transaction', () => {
     assert.match(String(fate?.finding), HOLD)
   })
 
-  it('list it, and report it when it has been open for long', async (t) => {
+  it('list it, and report it when it has been open for long [sweep]', async (t) => {
     const { cli, clock, open } = await setUp(t)
     const pending = async (...words: string[]): Promise<unknown[]> =>
       (await cli.json<Listed[]>('transaction', 'pending', ...words)).map(

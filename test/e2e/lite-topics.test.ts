@@ -132,7 +132,7 @@ describe('lite topics', () => {
     assert.deepEqual(notices, [{ liteTopic: 'a', consumerGroup: 'agents', clientId: 'one' }])
   })
 
-  it('keep messages, offsets and subscriptions when the leader crashes', async (t) => {
+  it('keep messages, offsets and subscriptions when the leader crashes [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const client = await group.topic()
     await begin(group.cli, client, group.follower.address)

@@ -121,7 +121,7 @@ describe('the PROXY protocol', () => {
     assert.deepEqual(codes, [0, 16, 16])
   })
 
-  it('reaches the leader of a Raft group through a follower', async (t) => {
+  it('reaches the leader of a Raft group through a follower [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, listed)
     const [{ broker = assert.fail() }, { address }] = [await group.settled(), group.follower]
     await group.topic()

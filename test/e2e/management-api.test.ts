@@ -122,7 +122,7 @@ describe('the management API', () => {
     assert.match(await text(other), /^HTTP\/1.1 400/)
   })
 
-  it('works at a follower, and the next leader has the users', async (t) => {
+  it('works at a follower, and the next leader has the users [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, { amqpManagementPort: '0' })
     const apiOf = ({ system }: RaftMember) =>
       new ManagementClient(system?.listeners?.port('amqpManagement').endpoint?.port ?? 0)

@@ -98,7 +98,7 @@ describe('the MQTT ports', () => {
     await assert.rejects(echo(t, { ...way, origin: 'https://other.example' }), /403/)
   })
 
-  it("know a device's address and certificate at each Raft member", async (t) => {
+  it("know a device's address and certificate at each Raft member [sweep]", async (t) => {
     const group = await RaftGroup.startSteady(t, {
       ...{ ...MUTUAL_TLS, tlsServerMode: 'permissive', tlsServerNeedClientAuth: 'optional' },
       ...{ tlsClientCertPath: CERTIFICATE.tlsServerCertPath, tlsClientKeyPath: CERTIFICATE.tlsServerKeyPath },

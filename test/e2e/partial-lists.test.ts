@@ -60,7 +60,7 @@ describe('a list from several brokers', () => {
     assert.match(error, /broker-b .*does not support TERN_\w+\. Only .*TernMQ/)
   })
 
-  it('warns if a broker may have more messages with the key', async (t) => {
+  it('warns if a broker may have more messages with the key [sweep]', async (t) => {
     const { cli, found, send } = await setUp(t)
     await Promise.all([send(), send()])
     await until(async () => (await found()).length === 3)

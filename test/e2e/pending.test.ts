@@ -126,7 +126,7 @@ describe('pending messages of a topic without a right', () => {
 })
 
 describe('a slave', () => {
-  it('reports delay levels, and that it keeps no timers and transactions', async (t) => {
+  it('reports delay levels, and that it keeps no timers and transactions [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const slave = await system.startSlave()
     const [client, cli] = [await system.client(), new TestCli(system)]

@@ -167,7 +167,7 @@ describe('the commands for queues', () => {
     await cli.does('queue purge jobs --yes')
   })
 
-  it('are tools for agents, with pages and previews', async (t) => {
+  it('are tools for agents, with pages and previews [sweep]', async (t) => {
     const { cli, system } = await start(t)
     await cli.does('queue create jobs', 'queue send jobs a', 'queue send jobs b', 'queue send jobs c')
     const agent = await new Agent().start(t, ['mcp', '-n', system.namesrv, '--allow-changes'])
@@ -217,7 +217,7 @@ describe('the commands for queues', () => {
     }
   })
 
-  it('allow a user only what it may do over AMQP, and write the audit log', async (t) => {
+  it('allow a user only what it may do over AMQP, and write the audit log [sweep]', async (t) => {
     const { cli, system } = await start(t, { ...GUARDED, amqpManagementPort: '0' })
     cli.credentials = ROOT
     await cli.does(

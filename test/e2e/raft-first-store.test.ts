@@ -37,7 +37,7 @@ describe('the store of a single broker', () => {
     await group.expectTexts(['a', 'b', 'c'])
   })
 
-  it('keeps its messages, and stays outside, if the group exists already', async (t) => {
+  it('keeps its messages, and stays outside, if the group exists already [sweep]', async (t) => {
     const group = await RaftGroup.create(t, 1)
     const late = await group.prepare(1)
     await late.start(ALONE)

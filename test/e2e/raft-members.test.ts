@@ -77,7 +77,7 @@ describe('the members of a Raft group', () => {
     await tool.send(await group.crashLeader(), 'last')
   })
 
-  it('keep one whose removal would leave no majority', async (t) => {
+  it('keep one whose removal would leave no majority [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     await group.member(2).crash()
     await group.settled()
@@ -86,7 +86,7 @@ describe('the members of a Raft group', () => {
     assert.equal(group.status?.voterCount, 2)
   })
 
-  it('let the log expire although a removed one still runs', async (t) => {
+  it('let the log expire although a removed one still runs [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     await group.topic()
     await group.change(REMOVE, 'n2')
@@ -94,7 +94,7 @@ describe('the members of a Raft group', () => {
     await expire(t, group)
   })
 
-  it('do not elect one that lacks a message with the vote of an empty store', async (t) => {
+  it('do not elect one that lacks a message with the vote of an empty store [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [complete, emptied, behind] = [group.member(0), group.member(1), group.member(2)]
     await group.topic()
@@ -198,7 +198,7 @@ describe('the members of a Raft group', () => {
     await group.expectTexts(survivor.texts())
   })
 
-  it('replace one whose Raft log and seal are damaged, because it may have lost a vote', async (t) => {
+  it('replace one whose Raft log and seal are damaged, because it may have lost a vote [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader, damaged] = [new RaftTool(t), group.member(0), group.member(2)]
     await group.topic()

@@ -35,7 +35,7 @@ describe('a follower in a Raft group', () => {
     assert.equal(record?.readInt32BE(BORN_PORT_AT), port)
   })
 
-  it('brings checks of transactions and replies back to their producers', async (t) => {
+  it('brings checks of transactions and replies back to their producers [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, { transactionTimeOut: '1', transactionCheckInterval: '100' })
     await group.topic()
     await group.topic('questions')
@@ -53,7 +53,7 @@ describe('a follower in a Raft group', () => {
     assert.equal(reply.text, 'a!')
   })
 
-  it('drops a commit that has waited while its consumer could send the leader a newer one', async (t) => {
+  it('drops a commit that has waited while its consumer could send the leader a newer one [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader, { follower }] = [new RaftTool(t), await group.settled(), group]
     await group.topic()
@@ -67,7 +67,7 @@ describe('a follower in a Raft group', () => {
     assert.equal(group.leader?.broker?.offsets.find('g', 'orders')?.get(0), 2)
   })
 
-  it('loses its connections for clients when it is cut off from the leader', async (t) => {
+  it('loses its connections for clients when it is cut off from the leader [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader, { follower }] = [new RaftTool(t), await group.settled(), group]
     await tool.heartbeat(follower, 'a')
@@ -76,7 +76,7 @@ describe('a follower in a Raft group', () => {
     await until(async () => (await tool.consumers(leader)).length === 0, { withinMs: 20_000 })
   })
 
-  it('lets the leader count a consumer once, until its last connection is closed', async (t) => {
+  it('lets the leader count a consumer once, until its last connection is closed [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const leader = await group.settled()
     const [everywhere, relayed, observer] = [new RaftTool(t), new RaftTool(t), new RaftTool(t)]
@@ -91,7 +91,7 @@ describe('a follower in a Raft group', () => {
     await until(async () => (await observer.consumers(leader)).length === 0)
   })
 
-  it('tells the next leader about its consumers, also if they are many', async (t) => {
+  it('tells the next leader about its consumers, also if they are many [sweep]', async (t) => {
     const group = await RaftGroup.startSteady(t)
     const [via, next] = [group.member(1), group.member(2)]
     const ids = Array.from({ length: 120 }, (_, index) => `client-${index}`).sort()
@@ -104,7 +104,7 @@ describe('a follower in a Raft group', () => {
     assert.deepEqual(await observer.consumers(next), ids)
   })
 
-  it('tells the next leader about a consumer whose client has closed a producer, but not about a closed one', async (t) => {
+  it('tells the next leader about a consumer whose client has closed a producer, but not about a closed one [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [via, next] = [group.member(1), group.member(2)]
     const [stays, leaves] = [new RaftTool(t), new RaftTool(t)]

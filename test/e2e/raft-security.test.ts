@@ -50,7 +50,7 @@ describe('a Raft group gives nothing to', () => {
     await group.expectTexts(['a'])
   })
 
-  it('a second running member of one name, also with a copy of its store', async (t) => {
+  it('a second running member of one name, also with a copy of its store [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     await group.topic()
     const first = group.member(2)
@@ -85,7 +85,7 @@ describe('a Raft group gives nothing to', () => {
     await group.expectTexts(['a'])
   })
 
-  it('garbage on its port, and goes on working', async (t) => {
+  it('garbage on its port, and goes on working [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, { haSecret: 'of the cluster' })
     await group.topic()
     const term = group.status?.term

@@ -36,7 +36,7 @@ describe('after its leader is killed, a Raft group has', () => {
     }
   })
 
-  it('no retry topic of a deleted group, which the NameServer has not either', async (t) => {
+  it('no retry topic of a deleted group, which the NameServer has not either [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const leader = await group.settled()
     const { admin } = await group.topic('%RETRY%gone')
@@ -65,7 +65,7 @@ describe('after its leader is killed, a Raft group has', () => {
     await group.expectTexts(['b'])
   })
 
-  it('its groups, offsets, resets and settings', async (t) => {
+  it('its groups, offsets, resets and settings [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader, { cli }] = [new RaftTool(t), await group.settled(), group]
     await group.topic()
@@ -116,7 +116,7 @@ describe('after its leader is killed, a Raft group has', () => {
       )
   })
 
-  it('no setting that the leader has changed without a majority', async (t) => {
+  it('no setting that the leader has changed without a majority [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader] = [new RaftTool(t), await group.settled()]
     group.isolate(leader)
@@ -131,7 +131,7 @@ describe('after its leader is killed, a Raft group has', () => {
     assert.equal(/^transactionCheckMax=(.*)$/m.exec(body.toString())?.[1], '15')
   })
 
-  it('the locks of its queues', async (t) => {
+  it('the locks of its queues [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader] = [new RaftTool(t), await group.settled()]
     await group.topic(topic, 2)

@@ -19,7 +19,7 @@ describe('a Raft group', () => {
       await group.expectTexts(['a', 'b'])
     })
 
-  it('neither confirms nor shows what a leader without a majority has taken', async (t) => {
+  it('neither confirms nor shows what a leader without a majority has taken [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const old = await group.settled()
     const client = await group.topic()

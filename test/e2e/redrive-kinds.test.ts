@@ -91,7 +91,7 @@ describe('a redrive to the group', () => {
     ['that pulls what was popped before', 'pop', 'pull'],
     ['that pops what was pulled before', 'pull', 'pop'],
   ] as const)
-    it(`reaches a consumer ${name}`, async (t) => {
+    it(`reaches a consumer ${name} [sweep]`, async (t) => {
       const { client, redrive, summary, system } = await setUp(t)
       const join = async (kind: string, handle: (text: string) => void) => {
         const member = await system.client({ instanceName: `${kind}${system.clients.length}` })

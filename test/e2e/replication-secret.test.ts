@@ -48,7 +48,7 @@ describe('a master whose clients must authenticate', () => {
     }
   })
 
-  it('lets its slaves copy users and permissions, which only it can change', async (t) => {
+  it('lets its slaves copy users and permissions, which only it can change [sweep]', async (t) => {
     const system = await TestSystem.start(t, { settings: guarded })
     const cli = new TestCli(system)
     cli.credentials = { accessKey: 'root', secretKey: 'root-secret' }

@@ -413,7 +413,7 @@ describe('summaries', () => {
     assertRows(await cli.json('topic', 'summary'), [{ queues: 2, isStatic: true, messages: 5, lag: 5 }])
   })
 
-  it('come in pages, and count parked transactions until they are resumed', async (t) => {
+  it('come in pages, and count parked transactions until they are resumed [sweep]', async (t) => {
     const settings = { transactionCheckMax: '1', transactionCheckInterval: '100', transactionTimeOut: '100' }
     const { cli, client, problems, rows, system } = await setUp(t, settings)
     const names = Array.from({ length: 1500 }, (_, index) => `topic-${1000 + index}`)
@@ -441,7 +441,7 @@ describe('summaries', () => {
     assertRows(await problems(), [{ kind: 'parkedTransactions', broker: 'broker-a' }])
   })
 
-  it('leave out a broker that does not respond', async (t) => {
+  it('leave out a broker that does not respond [sweep]', async (t) => {
     const { cli, client, problems, rows } = await setUp(t)
     const silent = createServer((socket) => socket.on('error', () => undefined).resume())
     await once(silent.listen(0, '127.0.0.1'), 'listening')
@@ -469,7 +469,7 @@ describe('summaries', () => {
     assert.match(check.out + check.error, /UNKNOWN.*broker-b/)
   })
 
-  it('warn of a rescued backlog that the members do not subscribe to', async (t) => {
+  it('warn of a rescued backlog that the members do not subscribe to [sweep]', async (t) => {
     const { cli, join, problems, send, summary } = await setUp(t)
     await cli.json('group', 'create', 'billing')
     await cli.json('offset', 'reset', 'billing', 'orders', '--to', '0')
@@ -507,7 +507,7 @@ describe('summaries', () => {
     assert.deepEqual([exitCode, /listenPort/.test(out), /is left out/.test(error)], [1, true, true])
   })
 
-  it('show a user with few rights only its topic and its group', async (t) => {
+  it('show a user with few rights only its topic and its group [sweep]', async (t) => {
     const server = new ServerProcess(
       t,
       [

@@ -79,7 +79,7 @@ describe('a redrive and a rescue', () => {
 })
 
 describe('dead letters', () => {
-  it('are sent to their group again, once each and only those that match', async (t) => {
+  it('are sent to their group again, once each and only those that match [sweep]', async (t) => {
     const { system, cli } = await withDeadLetters(t)
     const listed = await cli.json<{ origin: string; keys: string }[]>('dlq', 'list', 'billing')
     assert.deepEqual(listed.map(({ origin, keys }) => `${origin} ${keys}`).sort(), [
@@ -165,7 +165,7 @@ describe('dead letters', () => {
 })
 
 describe('a backlog', () => {
-  it('is moved to a topic with more queues, and the offset of the group is updated', async (t) => {
+  it('is moved to a topic with more queues, and the offset of the group is updated [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const cli = new TestCli(system)
     const client = await system.client()
@@ -211,7 +211,7 @@ describe('a backlog', () => {
     assert.deepEqual([again?.moved, again?.skipped], [0, 10])
   })
 
-  it('is moved once after an offset reset that the group has not received yet', async (t) => {
+  it('is moved once after an offset reset that the group has not received yet [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const cli = new TestCli(system)
     const client = await system.client()
@@ -229,7 +229,7 @@ describe('a backlog', () => {
     assert.equal((await rescue())[0]?.moved, 0, 'messages are not moved twice')
   })
 
-  it('is reported as consumed if it was moved before, until the offset of the new topic is reset too', async (t) => {
+  it('is reported as consumed if it was moved before, until the offset of the new topic is reset too [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const cli = new TestCli(system)
     const client = await system.client()
@@ -264,7 +264,7 @@ describe('a backlog', () => {
     await consume()
   })
 
-  it('is not moved to the target of another group, nor to one with an unusable name', async (t) => {
+  it('is not moved to the target of another group, nor to one with an unusable name [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const cli = new TestCli(system)
     await cli.json('topic', 'create', 'orders')

@@ -55,7 +55,7 @@ describe('a broker that restarts', () => {
     }
   }
 
-  it('serves its previous clients again, and has all acknowledged messages', async (t) => {
+  it('serves its previous clients again, and has all acknowledged messages [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const [sending, consuming] = [await system.client(), await system.client()]
     await sending.admin.createTopic({ topic, queueCount: 4 })

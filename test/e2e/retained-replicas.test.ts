@@ -173,7 +173,7 @@ for (const release of RELEASES)
         }
       })
 
-    it('has them as a slave that becomes the master while the old one is down', async (t) => {
+    it('has them as a slave that becomes the master while the old one is down [sweep]', async (t) => {
       const test = await TestSystem.start(t)
       const [master, slave] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
       for (const each of [master, slave]) each.release = release
@@ -196,7 +196,7 @@ for (const release of RELEASES)
   })
 
 describe('a queue whose messages have all expired', () => {
-  it('continues at its offset at a new slave that becomes the master', async (t) => {
+  it('continues at its offset at a new slave that becomes the master [sweep]', async (t) => {
     const test = await TestSystem.start(t)
     const [master, late] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
     await master.start(EXPIRING)
@@ -217,7 +217,7 @@ describe('a queue whose messages have all expired', () => {
 })
 
 describe('a Kafka transaction whose records have expired', () => {
-  it('keeps its id and its offsets at a new slave that becomes the master', async (t) => {
+  it('keeps its id and its offsets at a new slave that becomes the master [sweep]', async (t) => {
     const test = await TestSystem.start(t)
     const [master, late] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
     await master.start(EXPIRING)

@@ -58,7 +58,7 @@ describe('a deleted user, a revoked policy and a changed password', () => {
     for (const client of clients) await assert.rejects(client.send('orders', 'after'), Refused)
   })
 
-  it('get no request through a returning broker, also while the keeper is down', async (t) => {
+  it('get no request through a returning broker, also while the keeper is down [sweep]', async (t) => {
     const { cluster, connect, revoke } = await start(t)
     const send = async (driver: Driver, user: string): Promise<void> => {
       const client = await connect(driver, user)

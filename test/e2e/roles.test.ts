@@ -141,7 +141,7 @@ describe('a slave becomes the master', () => {
     assert.equal(await send('four'), 3)
   })
 
-  it('and the old master continues without its messages if it is stopped first', async (t) => {
+  it('and the old master continues without its messages if it is stopped first [sweep]', async (t) => {
     const { cli, master, send, slave } = await start(t)
     await send('one')
     await hasAll(master, slave)
@@ -167,7 +167,7 @@ describe('a slave becomes the master', () => {
     }
   })
 
-  it('again after the settings of all shards were changed because of another one', async (t) => {
+  it('again after the settings of all shards were changed because of another one [sweep]', async (t) => {
     const { cli, master, send, slave } = await start(t)
     const storePathRootDir = '/store/shard-1'
     await send('one')
@@ -191,7 +191,7 @@ describe('a slave becomes the master', () => {
     await hasAll(slave, master)
   })
 
-  it('only one of two that are promoted at the same time', async (t) => {
+  it('only one of two that are promoted at the same time [sweep]', async (t) => {
     for (const delayMs of [0, 0, 100, 400]) {
       const test = await TestSystem.start(t)
       const [master, ...slaves] = await groupOf(t, test, 3)
@@ -220,7 +220,7 @@ describe('a slave becomes the master', () => {
     }
   })
 
-  it('with all messages, although another one is promoted during a planned change', async (t) => {
+  it('with all messages, although another one is promoted during a planned change [sweep]', async (t) => {
     const test = await TestSystem.start(t)
     const brokers = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
     const [master, second, third] = brokers
@@ -245,7 +245,7 @@ describe('a slave becomes the master', () => {
     }
   })
 
-  it('if it has the messages of the last master, although an older one has a longer log', async (t) => {
+  it('if it has the messages of the last master, although an older one has a longer log [sweep]', async (t) => {
     const test = await TestSystem.start(t)
     const [old, next, third] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
     for (const broker of [old, next, third]) await broker.start()
@@ -273,7 +273,7 @@ describe('a slave becomes the master', () => {
     assert.equal(third.system?.broker?.store.queues.existing('orders', 0)?.maxOffset, 2)
   })
 
-  it('with the offsets that consumers have committed at another slave', async (t) => {
+  it('with the offsets that consumers have committed at another slave [sweep]', async (t) => {
     const test = await TestSystem.start(t)
     const [old, next, third] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
     for (const broker of [old, next]) await broker.start()
@@ -291,7 +291,7 @@ describe('a slave becomes the master', () => {
     assert.equal(next.system?.broker?.offsets.find('billing', 'orders')?.get(0), 1)
   })
 
-  it('not if its master had refused it, unless an operator accepts the loss', async (t) => {
+  it('not if its master had refused it, unless an operator accepts the loss [sweep]', async (t) => {
     const { cli, master, send, slave } = await start(t)
     await send('on both')
     await hasAll(master, slave)
@@ -311,7 +311,7 @@ describe('a slave becomes the master', () => {
     assert.equal(exclusionOf(slave.disk, '/store'), undefined)
   })
 
-  it('not in a planned change that would confirm messages with fewer copies', async (t) => {
+  it('not in a planned change that would confirm messages with fewer copies [sweep]', async (t) => {
     const { cli, master, slave } = await start(t)
     await master.stop()
     await master.start({ brokerRole: 'SYNC_MASTER', inSyncReplicas: '2' })
@@ -321,7 +321,7 @@ describe('a slave becomes the master', () => {
     assert.equal(master.status?.role, 'SYNC_MASTER')
   })
 
-  it('in exchange with the running master, which becomes a slave, and back again', async (t) => {
+  it('in exchange with the running master, which becomes a slave, and back again [sweep]', async (t) => {
     const { cli, client, master, send, slave } = await start(t)
     const producer = client.producer()
     for (let i = 0; i < 50; i++) await producer.send({ topic: 'orders', body: `m${i}` })
@@ -339,7 +339,7 @@ describe('a slave becomes the master', () => {
   })
 })
 
-it('a producer that sends all the time notices a planned change only by a pause', async (t) => {
+it('a producer that sends all the time notices a planned change only by a pause [sweep]', async (t) => {
   const { cli, client, master, slave } = await start(t)
   const producer = client.producer()
   await producer.send({ topic: 'orders', body: 'first' })
@@ -397,7 +397,7 @@ describe('with a NameServer on each machine', () => {
     await isMaster(second)
   })
 
-  it('a former master follows its successor if its settings say SLAVE', async (t) => {
+  it('a former master follows its successor if its settings say SLAVE [sweep]', async (t) => {
     const { clientOf, first, isMaster, second } = await startPair(t)
     await first.stop()
     await promote(await clientOf(1), second)
@@ -427,7 +427,7 @@ describe('with a NameServer on each machine', () => {
     assert.equal(second.status?.self.brokerId, 0)
   })
 
-  it('a master that was cut off while a slave replaced it accepts no more messages when it is back', async (t) => {
+  it('a master that was cut off while a slave replaced it accepts no more messages when it is back [sweep]', async (t) => {
     const { first, isMaster, second } = await startPair(t)
     await second.stop()
     // the first one tries to register there each second: now is the time for the other one to be
@@ -442,7 +442,7 @@ describe('with a NameServer on each machine', () => {
     await isMaster(second)
   })
 
-  it('a master that was refused registers when the other one has become a slave', async (t) => {
+  it('a master that was refused registers when the other one has become a slave [sweep]', async (t) => {
     const { clientOf, first, isMaster, second } = await startPair(t)
     await first.stop()
     await promote(await clientOf(1), second)
@@ -502,7 +502,7 @@ it('a slave with the brokerId of another one reports this, and follows when it h
   await until(() => second.status?.self.isInSync === true)
 })
 
-it('a slave that is behind another one is not promoted while the master runs, and the reason is the master', async (t) => {
+it('a slave that is behind another one is not promoted while the master runs, and the reason is the master [sweep]', async (t) => {
   const test = await TestSystem.start(t)
   const [master, first, second] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
   await master.start()
@@ -595,7 +595,7 @@ it('a refused slave is not ready, until the cause is corrected; chosen alone, it
   )
 })
 
-it('clients read from a slave that has the messages, not from an empty one that was refused', async (t) => {
+it('clients read from a slave that has the messages, not from an empty one that was refused [sweep]', async (t) => {
   const test = await TestSystem.start(t)
   const [master, refused, slave] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
   const reads = { slaveReadEnable: 'true' }
@@ -713,7 +713,7 @@ it('a slave that cannot start again as the master reports why', async (t) => {
   await until(() => slave.log.some((line) => /could not start again: port .* is in use/.test(line)))
 })
 
-it('after a failure of all machines, an old master waits for the new one, which starts a little later', async (t) => {
+it('after a failure of all machines, an old master waits for the new one, which starts a little later [sweep]', async (t) => {
   const { cli, master, send, slave } = await start(t)
   await send('one')
   await hasAll(master, slave)
@@ -736,7 +736,7 @@ it('after a failure of all machines, an old master waits for the new one, which 
   assert.equal(await send('three'), 2)
 })
 
-it('an old master accepts nothing while a slave has messages of a later one that is down', async (t) => {
+it('an old master accepts nothing while a slave has messages of a later one that is down [sweep]', async (t) => {
   const test = await TestSystem.start(t)
   const [first, second, third] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
   for (const broker of [first, second, third]) await broker.start()
@@ -773,7 +773,7 @@ it('an old master accepts nothing while a slave has messages of a later one that
   }
 })
 
-it('an old master that was alone for a while compares its log with that of a slave all the same', async (t) => {
+it('an old master that was alone for a while compares its log with that of a slave all the same [sweep]', async (t) => {
   const test = await TestSystem.start(t)
   const [first, second, third] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
   for (const broker of [first, second, third]) await broker.start()
@@ -822,7 +822,7 @@ it('a slave keeps the files of its log until its master has deleted them [sweep]
   assert.equal(slave.system?.broker?.store.log.minOffset, master.system?.broker?.store.log.minOffset)
 })
 
-it('a suspended master gets no confirmation any more when one of two slaves has replaced it', async (t) => {
+it('a suspended master gets no confirmation any more when one of two slaves has replaced it [sweep]', async (t) => {
   const test = await TestSystem.start(t)
   const [master, first, second] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
   const sync = { brokerRole: 'SYNC_MASTER', inSyncReplicas: '2', slaveTimeout: '1000' }
@@ -855,7 +855,7 @@ it('a suspended master gets no confirmation any more when one of two slaves has 
   assert.equal((await cli.run('broker', 'replication')).exitCode, 0)
 })
 
-it('a new master that restarts keeps its place if the old one has resumed meanwhile', async (t) => {
+it('a new master that restarts keeps its place if the old one has resumed meanwhile [sweep]', async (t) => {
   const { first, isMaster, second } = await startPair(t)
   await second.stop()
   const cutOff = { brokerRole: 'ASYNC_MASTER', namesrvAddr: '127.0.0.1:1', namesrvPort: '0' }
@@ -894,7 +894,7 @@ it('a slave that is behind another one does not become the master by its setting
   assert.equal(first.system?.refusal, undefined)
 })
 
-it('a master returns although a former slave waits for its name', async (t) => {
+it('a master returns although a former slave waits for its name [sweep]', async (t) => {
   const { first, isMaster, second } = await startPair(t)
   await second.stop()
   await second.start({ brokerRole: 'ASYNC_MASTER' })
@@ -911,7 +911,7 @@ it('a master returns although a former slave waits for its name', async (t) => {
   assert.equal(first.system?.refusal, undefined)
 })
 
-describe('a master that has lost its disk', () => {
+describe('a master that has lost its disk [sweep]', () => {
   it('accepts nothing while a slave has the messages of the group, which then takes over', async (t) => {
     const { cli, client, master, send, slave } = await start(t)
     await send('one')
@@ -984,7 +984,7 @@ describe('a master that has lost its disk', () => {
   })
 })
 
-describe('a slave that has other messages than its master', () => {
+describe('a slave that has other messages than its master [sweep]', () => {
   for (const isKnown of [true, false]) {
     const how = isKnown ? 'by epochs' : 'by its records, as with a master of RocketMQ'
     it(`is refused, and continues after one command that saves these messages. The common part is found ${how}`, (t) =>

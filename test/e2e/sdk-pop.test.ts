@@ -64,7 +64,7 @@ describe('a pop consumer', () => {
     assert.equal(letter?.properties.get('TERN_DLQ_REASON'), 'database down')
   })
 
-  it('shares the messages of all queues, and does not receive acknowledged ones again', async () => {
+  it('shares the messages of all queues, and does not receive acknowledged ones again [sweep]', async () => {
     await using broker = await createTestBroker({ topics: ['popped'] })
     await send(broker, 20)
     const one = (await broker.connect()).pop({ group: 'g', topic: 'popped' })
@@ -83,7 +83,7 @@ describe('a pop consumer', () => {
     await assert.rejects(one.ack(any), { code: 'invalidParameter' })
   })
 
-  it('receives messages again that were not acknowledged, and can postpone them', async () => {
+  it('receives messages again that were not acknowledged, and can postpone them [sweep]', async () => {
     await using broker = await createTestBroker({ topics: ['popped'] })
     await send(broker, 2)
     const consumer = (await broker.connect()).pop({ group: 'g', topic: 'popped', invisibleMs: 30_000 })
@@ -146,7 +146,7 @@ describe('a pop consumer', () => {
     })
   })
 
-  it('runs several handlers at a time, and acknowledges, retries or rejects their messages', async () => {
+  it('runs several handlers at a time, and acknowledges, retries or rejects their messages [sweep]', async () => {
     await using broker = await createTestBroker({ topics: ['popped'] })
     await send(broker, 12)
     const client = await broker.connect()

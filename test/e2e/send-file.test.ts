@@ -42,7 +42,7 @@ describe('message send --file', () => {
     )
   })
 
-  it('sends the lines of standard input in their order', async (t) => {
+  it('sends the lines of standard input in their order [sweep]', async (t) => {
     const cli = await cliOf(t, 2)
     const bodies = Array.from({ length: 600 }, (_, at) => `line ${at}`)
     cli.files.set('-', bodies.join('\n'))

@@ -58,7 +58,7 @@ describe('ternmq start --shards', () => {
       assert.throws(() => process.kill(each, 0), { code: 'ESRCH' })
   })
 
-  it('prints that it is ready only when the routes have each shard', async (t) => {
+  it('prints that it is ready only when the routes have each shard [sweep]', async (t) => {
     const ports = await freePorts({ brokerCount: 2 })
     const server = await BrokerProcess.start(t, { ports, settings: { shards: 2, httpPort: 0 } })
     await server.process.logged('ready', 'clients')
@@ -71,7 +71,7 @@ describe('ternmq start --shards', () => {
     await server.stop()
   })
 
-  it('is not ready while a shard accepts no messages because another broker is the master', async (t) => {
+  it('is not ready while a shard accepts no messages because another broker is the master [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     await system.addBroker('group-1')
     const args = ['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t), '--shards', '2']

@@ -33,7 +33,7 @@ describe('users, quotas and devices of a catalogue', () => {
     assert.match(await run('acl revoke User:shop --yes --if-exists', 1), /missed b .*cluster resolve/)
   })
 
-  it('reach a later group from Kafka and from commands, and replace the quotas of its settings', async (t) => {
+  it('reach a later group from Kafka and from commands, and replace the quotas of its settings [sweep]', async (t) => {
     const { cli, cluster, run } = await guardedCluster(
       t,
       { a: 1, b: 1 },
@@ -59,7 +59,7 @@ describe('users, quotas and devices of a catalogue', () => {
     assert.deepEqual([...cluster.broker('c').devices.passwords.names()], [])
   })
 
-  it('do not get a deleted initial user back, but one with a new name', async (t) => {
+  it('do not get a deleted initial user back, but one with a new name [sweep]', async (t) => {
     const { cluster, namesrv, run } = await guardedCluster(t, { a: 1, b: 1 })
     const b = cluster.leader('b')
     await run('acl delete-user root --yes')

@@ -48,7 +48,7 @@ describe('ternmq mqshutdown', { skip: process.platform === 'win32' }, () => {
     assert.deepEqual(readdirSync(user.dir), [])
   })
 
-  it('stops shards through their supervisor', async (t) => {
+  it('stops shards through their supervisor [sweep]', async (t) => {
     const user = new User(t)
     const server = await user.start('start', '--shards', '2')
     const { stdout } = await user.shutdown('broker')
@@ -56,7 +56,7 @@ describe('ternmq mqshutdown', { skip: process.platform === 'win32' }, () => {
     assert.equal((await server.ended).code, 0)
   })
 
-  it('leaves a process alone that has got the id of a killed server', async (t) => {
+  it('leaves a process alone that has got the id of a killed server [sweep]', async (t) => {
     const user = new User(t)
     const [killed, other] = await Promise.all([user.start('mqnamesrv'), new User(t).start('mqnamesrv')])
     killed.signal('SIGKILL')

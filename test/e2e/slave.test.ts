@@ -64,7 +64,7 @@ describe('of a reset at the master and a commit at the slave, the later one coun
     assert.equal(await read(system, 1), '11')
   })
 
-  it('the reset, also after the group has read since, and the master has restarted', async (t) => {
+  it('the reset, also after the group has read since, and the master has restarted [sweep]', async (t) => {
     const { system, slave } = await startRead(t)
     await system.stopBroker()
     await read(system, 10)
@@ -115,7 +115,7 @@ describe('a slave', () => {
     assert.ok(slave.broker.topics.get(topic))
   })
 
-  it('reports what it has copied in the form of RocketMQ', async (t) => {
+  it('reports what it has copied in the form of RocketMQ [sweep]', async (t) => {
     const { slave, client } = await startPair(t)
     await send(client, COUNT)
     await client.producer().send({ topic, body: 'later', delayLevel: 1 })
@@ -128,7 +128,7 @@ describe('a slave', () => {
     await until(() => reported('scheduleMessageOffset_1') === '1,1')
   })
 
-  it('serves consumers while the master is down, which then takes over their offsets', async (t) => {
+  it('serves consumers while the master is down, which then takes over their offsets [sweep]', async (t) => {
     const { system, slave, client } = await startPair(t)
     await send(client, COUNT)
     await until(() => endAt(slave.broker) === COUNT)
@@ -186,7 +186,7 @@ describe('a slave', () => {
     assert.deepEqual(slave.broker.tableCopies.ownCommits(), [])
   })
 
-  it('is left by a running consumer when the master returns', async (t) => {
+  it('is left by a running consumer when the master returns [sweep]', async (t) => {
     const { system, slave, client } = await startPair(t)
     await send(client, COUNT)
     const seen: number[] = []

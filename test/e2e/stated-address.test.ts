@@ -90,7 +90,7 @@ describe('the address that a tool states (TERN_STATE_ORIGIN)', () => {
     ])
   })
 
-  it('reaches each leader through a follower', async (t) => {
+  it('reaches each leader through a follower [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [via, next] = group.followers
     assert.ok(via && next)

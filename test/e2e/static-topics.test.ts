@@ -77,7 +77,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     assert.match(out, /Group g keeps its other settings on broker-a/)
   })
 
-  it('finds offsets by time, and keeps an offset that goes back to an older broker', async (t) => {
+  it('finds offsets by time, and keeps an offset that goes back to an older broker [sweep]', async (t) => {
     const cluster = await StaticCluster.start(t, 2)
     const { admin } = cluster.client
     await withThreeSegments(cluster)
@@ -106,7 +106,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     }
   })
 
-  it('counts as lag of a group that has stopped, and lets doctor miss its former broker', async (t) => {
+  it('counts as lag of a group that has stopped, and lets doctor miss its former broker [sweep]', async (t) => {
     const cluster = await StaticCluster.start(t, 1)
     const { cli, client, system } = cluster
     const commit = (brokerName: string, consumerGroup: string): Promise<unknown> =>
@@ -144,7 +144,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     assert.doesNotMatch(JSON.stringify(warn.mock.calls.map((call) => call.arguments)), /older segment/)
   })
 
-  it('has the same positions in all commands for messages', async (t) => {
+  it('has the same positions in all commands for messages [sweep]', async (t) => {
     const cluster = await StaticCluster.start(t, 2)
     const { cli } = cluster
     await cluster.moveTo('broker-b')
@@ -167,7 +167,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     )
   })
 
-  it('is consumed again from its oldest broker after a reset', async (t) => {
+  it('is consumed again from its oldest broker after a reset [sweep]', async (t) => {
     const cluster = await StaticCluster.start(t, 2)
     const all = await withThreeSegments(cluster)
     const first = consume(await cluster.system.client(), 'g', true)
@@ -205,7 +205,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     )
   })
 
-  it('takes batches and transactions, and retries a message of its former broker', async (t) => {
+  it('takes batches and transactions, and retries a message of its former broker [sweep]', async (t) => {
     const cluster = await StaticCluster.start(t, 1, { messageDelayLevel: '1s' })
     await cluster.send(0, 'fails')
     await cluster.moveTo('broker-b')
@@ -223,7 +223,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     assert.deepEqual(seen.sort(), ['committed', 'fails', 'x', 'y'])
   })
 
-  it('gets the message of a transaction that its former broker commits after the move', async (t) => {
+  it('gets the message of a transaction that its former broker commits after the move [sweep]', async (t) => {
     const cluster = await StaticCluster.start(t, 1)
     const { seen } = consume(await cluster.system.client(), 'g')
     const producer = cluster.client.transactionProducer({ group: 'p', check: () => 'unknown' })
@@ -237,7 +237,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     await until(() => cluster.system.broker?.mappings.left()[0]?.lateOffset === 1)
   })
 
-  it('is read from its former broker with signed requests', async (t) => {
+  it('is read from its former broker with signed requests [sweep]', async (t) => {
     const credentials = { accessKey: 'operator', secretKey: 'operator-secret' }
     const settings = {
       authenticationEnabled: 'true',
@@ -262,7 +262,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
 })
 
 describe('a static topic', { concurrency: 3 }, () => {
-  it('completes an interrupted move, and keeps the messages that were sent meanwhile', async (t) => {
+  it('completes an interrupted move, and keeps the messages that were sent meanwhile [sweep]', async (t) => {
     const cluster = await StaticCluster.start(t, 1)
     await cluster.send(0, 'a')
     const { mapping } = decodeMappedTopic(
@@ -290,7 +290,7 @@ describe('a static topic', { concurrency: 3 }, () => {
     await until(() => seen.includes('0 10000 b'))
   })
 
-  it('grows and spreads, never shrinks, and is deleted', async (t) => {
+  it('grows and spreads, never shrinks, and is deleted [sweep]', async (t) => {
     const { cli, system } = await StaticCluster.start(t, 3)
     const brokers = async (): Promise<string> =>
       (await cli.json<{ broker: string }[]>('topic', 'static', topic))
@@ -349,7 +349,7 @@ describe('a static topic', { concurrency: 3 }, () => {
     await until(() => broker.mappings.get(topic)?.led.length === 0)
   })
 
-  it('is known to the next leader of a Raft group', async (t) => {
+  it('is known to the next leader of a Raft group [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     await group.settled()
     await group.topic('other')

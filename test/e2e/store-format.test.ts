@@ -40,7 +40,7 @@ for (const archive of ['killed.tar.gz', 'stopped.tar.gz']) {
       await checkUsers(store)
     })
 
-    it('detects messages that are sent again', async (t) => {
+    it('detects messages that are sent again [sweep]', async (t) => {
       await using store = await open(t, archive)
       await checkRepetitions(store)
     })

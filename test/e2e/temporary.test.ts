@@ -36,7 +36,7 @@ describe('ternmq start --temporary', () => {
     assert.deepEqual([code, stdout, readdirSync(dir)], [0, `${JSON.stringify(addresses)}\n`, ['ternmq']])
   })
 
-  it('ends with its shards after a kill of its parent', async (t) => {
+  it('ends with its shards after a kill of its parent [sweep]', async (t) => {
     const TMPDIR = testFolder(t)
     const parent = new ServerProcess(t, [...START, '--shards', '2', '--protocols', 'mqtt'], {
       prefix: ['sh', '-c', '"$@"; exit', 'sh'],
@@ -49,7 +49,7 @@ describe('ternmq start --temporary', () => {
     assert.deepEqual([stdout, readdirSync(TMPDIR)], [`${JSON.stringify(addresses)}\n`, []])
   })
 
-  it('ends if nobody reads the addresses', async (t) => {
+  it('ends if nobody reads the addresses [sweep]', async (t) => {
     const TMPDIR = testFolder(t)
     const server = new ServerProcess(t, START, { environment: { TMPDIR } })
     await server.closeOutput()
@@ -57,7 +57,7 @@ describe('ternmq start --temporary', () => {
     assert.deepEqual([code, readdirSync(TMPDIR)], [0, []])
   })
 
-  it('leaves nothing after a refusal', async (t) => {
+  it('leaves nothing after a refusal [sweep]', async (t) => {
     const TMPDIR = testFolder(t)
     for (const [flag, reason] of [
       ['--store-path-root-dir=data', /--temporary creates its own store: remove --store-path-root-dir/],

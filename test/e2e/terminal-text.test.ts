@@ -80,7 +80,7 @@ describe('text of clients and servers', () => {
     assert.ok(checkText(await cli.run('store', 'dump', dir), 'store dump'))
   })
 
-  it('is whole in pipes and JSON, until a list is too large', async (t) => {
+  it('is whole in pipes and JSON, until a list is too large [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const cli = Object.assign(new TestCli(system), { isTerminal: false })
     system.broker?.topics.putAll([topicConfig('orders', { readQueueNums: 1, writeQueueNums: 1 })])
@@ -100,7 +100,7 @@ describe('text of clients and servers', () => {
     assert.ok((await cli.run('message', 'print', 'orders', '--max', '1')).out.includes(long))
   })
 
-  it('is shown with escapes in the errors of every command', async (t) => {
+  it('is shown with escapes in the errors of every command [sweep]', async (t) => {
     const cli = Object.assign(new TestCli(await TestSystem.start(t)), { isTerminal: true, width: 1000 })
     cli.onRequest = () => {
       throw new ClientError('refused', ODD, { responseCode: 1 })

@@ -61,7 +61,7 @@ it('a promoted slave first gets the messages and topics that only the bucket has
   await until(() => master.status?.self.isInSync === true)
 })
 
-it('so does a slave whose settings make it the master, which does not start during an outage', async (t) => {
+it('so does a slave whose settings make it the master, which does not start during an outage [sweep]', async (t) => {
   const { slave, tier } = await withLateSlave(t)
   const repair = breakBucket(tier.tieredStoreUrl)
   await assert.rejects(slave.start({ ...tier, ...AS_MASTER }), /cannot check the bucket.*promote --force/)
@@ -73,7 +73,7 @@ it('so does a slave whose settings make it the master, which does not start duri
   await until(() => statusOf(slave)?.role === 'owner')
 })
 
-it('after a forced promotion, a master starts and accepts sends during an outage', async (t) => {
+it('after a forced promotion, a master starts and accepts sends during an outage [sweep]', async (t) => {
   const { cli, slave, test, tier } = await withLateSlave(t)
   breakBucket(tier.tieredStoreUrl)
   await slave.start(tier)

@@ -66,7 +66,7 @@ describe('the tools in a catalogue', () => {
     assert.deepEqual(values, [broker.catalogue.applied, broker.catalogue.applied, 1, 0])
   })
 
-  it('accept drains, a keeper without topics and a topic on one group, and name a missing member', async (t) => {
+  it('accept drains, a keeper without topics and a topic on one group, and name a missing member [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, {})
     const { prints, shows } = toolsOf(cluster)
     await cluster.add('a', 3, { catalogueGroup: 'a', takesTopics: 'false' })

@@ -68,7 +68,7 @@ describe('the history of figures (TERN_GET_TREND, TERN_GET_QUEUE_TREND)', () => 
     await assert.rejects(call(await system.client(), 'broker history'), { kind: 'notSupported' })
   })
 
-  it('has the figures of a former leader, and asks followers without an error', async (t) => {
+  it('has the figures of a former leader, and asks followers without an error [sweep]', async (t) => {
     const group = await RaftGroup.createSteady(t, { amqpListenPort: '0' })
     for (const index of [0, 1, 2]) group.member(index).runs = { ...group.member(index).runs, hasTrends: true }
     await group.startAll()

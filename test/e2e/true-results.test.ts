@@ -43,7 +43,7 @@ describe('a broker that is down', () => {
       await expect(cli, line, 1, /^ternmq: No broker is registered at 127\.0\.0\.1:\d+\. [^\n]*\n$/)
   })
 
-  it('does not make a topic missing while its Raft group has no leader', async (t) => {
+  it('does not make a topic missing while its Raft group has no leader [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     await group.topic()
     const { cli, follower } = group
@@ -136,7 +136,7 @@ for (const [has, lacks] of [
   ['broker-a', 'broker-b'],
   ['broker-b', 'broker-a'],
 ])
-  it(`a user that only ${has} has can be changed, and created on the other broker`, async (t) => {
+  it(`a user that only ${has} has can be changed, and created on the other broker [sweep]`, async (t) => {
     const settings = {
       authenticationEnabled: 'true',
       authorizationEnabled: 'true',
@@ -250,7 +250,7 @@ it('acl grant restores the policy of each broker if they differ', async (t) => {
   assert.deepEqual(await cli.json('acl', 'list'), before)
 })
 
-it('a password comes from a file or a terminal, and only permissions that exist are revoked', async (t) => {
+it('a password comes from a file or a terminal, and only permissions that exist are revoked [sweep]', async (t) => {
   const settings = {
     authenticationEnabled: 'true',
     authorizationEnabled: 'true',

@@ -171,7 +171,7 @@ describe('a change of users or policies', () => {
     assert.equal(await stateAt(system.namesrv), before)
   })
 
-  it('with --cluster leaves the users and routes of another cluster at the NameServer', async (t) => {
+  it('with --cluster leaves the users and routes of another cluster at the NameServer [sweep]', async (t) => {
     const { expect, registered, stateAt, system } = await start(t)
     await system.addBroker('broker-b', { brokerClusterName: 'Other' })
     await registered(2)
@@ -194,7 +194,7 @@ describe('a change of users or policies', () => {
     await expect(`acl delete-user till --yes ${own} --with-namesrv`, 0, /on broker-a, NameServer/)
   })
 
-  it('succeeds while a member of a Raft group is down', async (t) => {
+  it('succeeds while a member of a Raft group is down [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, { ...GUARDED, ...SHARED })
     const { cli } = group
     cli.credentials = ROOT
@@ -220,7 +220,7 @@ describe('a change of users or policies', () => {
   })
 })
 
-it('the SDK warns once if its user may not send traces', async (t) => {
+it('the SDK warns once if its user may not send traces [sweep]', async (t) => {
   const { expect, system } = await start(t, { traceTopicEnable: 'true' })
   for (const line of [
     'topic create orders',
@@ -239,7 +239,7 @@ it('the SDK warns once if its user may not send traces', async (t) => {
   assert.deepEqual(warnings, ['trace records are refused and lost: the user needs Pub on the trace topic'])
 })
 
-it('a user without rights to the cluster manages its own topics and groups', async (t) => {
+it('a user without rights to the cluster manages its own topics and groups [sweep]', async (t) => {
   const { cli, expect } = await start(t)
   for (const line of [
     'topic create other',

@@ -79,7 +79,7 @@ describe('a cluster file', () => {
     assert.match((await other.run('apply', 'c.yaml', '--prune', '--yes')).error, /c\.yaml is empty/)
   })
 
-  it('changes nothing if it has a mistake, and names its place', async (t) => {
+  it('changes nothing if it has a mistake, and names its place [sweep]', async (t) => {
     const cli = await cliOf(t)
     await cli.json('topic', 'create', 'old', '--attributes', '+queue.type=SimpleCQ')
     const queues = 'readQueues: 1, writeQueues: 1'
@@ -163,7 +163,7 @@ it('a broker can have an @ in its name, and a host name for clients', async (t) 
   assert.equal(message.queue.brokerName, 'room1@broker-a')
 })
 
-it('the accounts of conf/acl are copied however they are saved, also through a symbolic link', async (t) => {
+it('the accounts of conf/acl are copied however they are saved, also through a symbolic link [sweep]', async (t) => {
   const cwd = testFolder(t)
   mkdirSync(join(cwd, 'acl'))
   for (const [form, content] of savedForms('accounts:\n- accessKey: RocketMQ\n  secretKey: 01234567\n'))
@@ -178,7 +178,7 @@ it('the accounts of conf/acl are copied however they are saved, also through a s
   assert.equal(statSync(join(cwd, 'real.yml')).mode & 0o077, 0)
 })
 
-it('the authorities of TERNMQ_TLS are read however they are saved', async (t) => {
+it('the authorities of TERNMQ_TLS are read however they are saved [sweep]', async (t) => {
   const settings = {
     tlsServerCertPath: testPemPath('server.pem'),
     tlsServerKeyPath: testPemPath('server.key'),
@@ -195,7 +195,7 @@ it('the authorities of TERNMQ_TLS are read however they are saved', async (t) =>
   await Promise.all(runs)
 })
 
-it("the NameServer's own keys in namesrv.conf are used, or refused with their line", async (t) => {
+it("the NameServer's own keys in namesrv.conf are used, or refused with their line [sweep]", async (t) => {
   const dir = testFolder(t)
   const start = (text: string) => {
     writeFileSync(`${dir}/namesrv.conf`, `listenPort=0\n${text}`)

@@ -70,7 +70,7 @@ it('no stream is served after the one that GOAWAY names', () => {
   assert.deepEqual([last?.payload.readUInt32BE(0), server.ends.length], [1, 1])
 })
 
-it('the memory of the engine returns after many sessions', () => {
+it('the memory of the engine returns after many sessions [sweep]', () => {
   const engine = echoEngine(new SeededRandom(1))
   const [first, ...others] = Array.from({ length: 1000 }, () => new EchoServer(engine).session)
   const peakBytes = engine.bytes

@@ -79,7 +79,7 @@ for (const driver of drivers) {
       assert.equal(countOf('orders'), 2)
     })
 
-    it('delivers nothing beyond the pull quota', async (t) => {
+    it('delivers nothing beyond the pull quota [sweep]', async (t) => {
       const { broker, client } = await start(
         t,
         driver,
@@ -98,7 +98,7 @@ for (const driver of drivers) {
     })
 
     if (!creation) return
-    it('writes changes and their refusals to the audit log', async (t) => {
+    it('writes changes and their refusals to the audit log [sweep]', async (t) => {
       const { ask, broker, client } = await start(t, driver)
       assert.ok(client.createTopic)
       await client.createTopic('new')
@@ -119,7 +119,7 @@ for (const driver of drivers) {
 }
 
 describe('the gateways of a Raft leader', () => {
-  it('acknowledge no send and no offset that the group has not committed', async (t) => {
+  it('acknowledge no send and no offset that the group has not committed [sweep]', async (t) => {
     const group = await RaftGroup.createSteady(t, PORTS)
     for (const member of group.members) member.moreProtocols = [lineProtocol]
     const leader = await group.startAll()

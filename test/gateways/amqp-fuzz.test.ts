@@ -37,7 +37,7 @@ describe('random bytes in AMQP', () => {
     }
   })
 
-  it('are refused at the publish, or are a head that the broker can read and change later', () => {
+  it('are refused at the publish, or are a head that the broker can read and change later [sweep]', () => {
     const [random, scan, format] = [new SeededRandom(SEED), new HeadScan(), new AmqpFormat()]
     let acceptedCount = 0
     for (let round = 0; round < 30 * ROUNDS; round++) {
@@ -52,7 +52,7 @@ describe('random bytes in AMQP', () => {
     assert.ok(acceptedCount > ROUNDS)
   })
 
-  it('cause no internal error on a connection, and leave nothing behind', async (t) => {
+  it('cause no internal error on a connection, and leave nothing behind [sweep]', async (t) => {
     const [amqp, random] = [await TestAmqp.open(t), new SeededRandom(SEED)]
     const { hosts, queues } = amqp.test.broker
     for (let round = 0; round < ROUNDS; round++) {

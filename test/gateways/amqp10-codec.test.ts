@@ -155,7 +155,7 @@ describe('the messages of AMQP 1.0', () => {
     )
   })
 
-  it('are refused if damaged, or can be read, changed and delivered', () => {
+  it('are refused if damaged, or can be read, changed and delivered [sweep]', () => {
     const random = new SeededRandom(SEED)
     let acceptedCount = 0
     for (let round = 0; round < 20 * ROUNDS; round++) {

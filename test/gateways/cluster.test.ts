@@ -52,7 +52,7 @@ describe('gateways in a cluster', () => {
     assert.equal(read.mock.callCount(), 1)
   })
 
-  it('acknowledge nothing after their Raft group was replaced', async (t) => {
+  it('acknowledge nothing after their Raft group was replaced [sweep]', async (t) => {
     const group = await raftGroupOf(t)
     const { admin } = await group.topic()
     const leader = await group.settled()

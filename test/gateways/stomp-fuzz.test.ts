@@ -130,7 +130,7 @@ describe(`STOMP with seed ${SEED}`, () => {
     }
   })
 
-  it('survives random and damaged frames', async (t) => {
+  it('survives random and damaged frames [sweep]', async (t) => {
     const [random, stomp] = [new SeededRandom(SEED), await TestStomp.open(t)]
     const bystander = await stomp.subscriber('/queue/own')
     const clients: TestStompClient[] = []

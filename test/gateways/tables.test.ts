@@ -115,7 +115,7 @@ describe('tables that src/ does not know', () => {
       assert.deepEqual(contentOf(open(machine, '/restored')), FILLED)
     })
 
-  it('are refused by a slave without the protocol, and survive its promotion once it has it', async (t) => {
+  it('are refused by a slave without the protocol, and survive its promotion once it has it [sweep]', async (t) => {
     const test = await TestSystem.start(t)
     await test.stopBroker()
     const [master, slave] = await groupOf(t, test, 2)
@@ -136,7 +136,7 @@ describe('tables that src/ does not know', () => {
     assert.deepEqual(contentOf(slave.system?.broker), FILLED)
   })
 
-  it('have exactly their committed entries after Raft failovers', async (t) => {
+  it('have exactly their committed entries after Raft failovers [sweep]', async (t) => {
     const group = await RaftGroup.create(t)
     for (const member of group.members) member.moreProtocols = moreProtocols
     const first = await group.startAll()

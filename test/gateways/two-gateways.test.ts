@@ -97,7 +97,7 @@ describe('two gateways of one broker', () => {
     assert.equal(await pending, '')
   })
 
-  it('have common values in /metrics and ternmq top', async (t) => {
+  it('have common values in /metrics and ternmq top [sweep]', async (t) => {
     const { client, line, system } = await start(t)
     await client.producer().send({ topic: 'orders', body: 'a' })
     await line.ask('send', 'orders', '"b"')

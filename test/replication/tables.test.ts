@@ -234,7 +234,7 @@ describe('the tables of a slave', () => {
     ])
   })
 
-  it('have a rewind from an offset of the same turn', async () => {
+  it('have a rewind from an offset of the same turn [sweep]', async () => {
     const place = { topic: 'a', group: 'g', queueId: 0 } as const
     await new Run().run([
       { do: 'topic', ...place, nums: 1 },

@@ -234,7 +234,7 @@ describe('VirtualClock', () => {
     assert.equal(ran, 2)
   })
 
-  it('rejects concurrent calls of advance, and turns that never end', async () => {
+  it('rejects concurrent calls of advance, and turns that never end [sweep]', async () => {
     const clock = new VirtualClock(0)
     const moving = clock.advance(1)
     await assert.rejects(clock.advance(1), /already being advanced/)

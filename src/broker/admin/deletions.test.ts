@@ -6,7 +6,7 @@ const SEEDS = Number(process.env.OWNER_SEEDS ?? 8)
 
 describe('topics and groups whose derived names collide', () => {
   for (let seed = 1; seed <= SEEDS; seed++)
-    it(`share nothing, lose nothing and inherit nothing (seed ${seed})`, async () => {
+    it(`share nothing, lose nothing and inherit nothing (seed ${seed})${seed > 1 ? ' [sweep]' : ''}`, async () => {
       const model = new OwnersModel(seed)
       try {
         for (let step = 0; step < 150; step++) await model.step()

@@ -40,7 +40,7 @@ describe('delayed exchanges', () => {
     assert.equal(test.broker.retained.starts.of({ topic: dueTopicOf('/', 'later'), queueId: 0 }), 2)
   })
 
-  it('route each message once, over crashes and beyond the retention of the log', async (t) => {
+  it('route each message once, over crashes and beyond the retention of the log [sweep]', async (t) => {
     const test = declare(new TestBridge(t))
     const delays = [2500, 3500, 4500, 5500, 10 * DAY_MS]
     delay(test, ...delays)
@@ -59,7 +59,7 @@ describe('delayed exchanges', () => {
     }
   })
 
-  it('keep waiting messages when a full disk deletes those of topics', async (t) => {
+  it('keep waiting messages when a full disk deletes those of topics [sweep]', async (t) => {
     const test = declare(
       new TestBridge(t, {
         fileBytes: 65_536,
@@ -80,7 +80,7 @@ describe('delayed exchanges', () => {
     [2_097_152, 0],
     [1_048_576, 1],
   ] as const)
-    it(`drain a disk that they have filled, while ${lateCount} of them must wait longer`, async (t) => {
+    it(`drain a disk that they have filled, while ${lateCount} of them must wait longer [sweep]`, async (t) => {
       const retention = { cleanForciblyRatio: 0.55, warningRatio: 0.6 }
       const test = declare(new TestBridge(t, { fileBytes, capacityBytes: 10 * 1024 * 1024, retention }))
       const { store } = test.broker

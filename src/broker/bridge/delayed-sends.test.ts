@@ -76,7 +76,7 @@ describe('a delayed send', () => {
     assert.deepEqual(await test.bodies('q'), ['before', 'after'])
   })
 
-  it('stays dropped after many failed transactions in a row', async (t) => {
+  it('stays dropped after many failed transactions in a row [sweep]', async (t) => {
     const test = new TestBridge(t)
     test.queue('q')
     const { mock } = t.mock.method(test.broker.queues, 'publishAll', () => assert.fail('no space'))

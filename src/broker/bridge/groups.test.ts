@@ -111,7 +111,7 @@ describe('from the topics of other groups', () => {
       assert.deepEqual(await pair.home.bodies('q'), ['new'])
     })
 
-  it('copies exactly what the source keeps, across kills and power losses', async (t) => {
+  it('copies exactly what the source keeps, across kills and power losses [sweep]', async (t) => {
     const pair = new Pair(t)
     pair.home.subscribe('q', 'orders.#')
     await pair.pass()
@@ -189,7 +189,7 @@ describe('to the topics of other groups', () => {
   }
 
   for (const level of [RELEASE.level, 1])
-    it(`stores each confirmed message once and in order, across kills and power losses, at level ${level}`, async (t) => {
+    it(`stores each confirmed message once and in order, across kills and power losses, at level ${level} [sweep]`, async (t) => {
       const pair = new Pair(t)
       const { features } = pair.far.broker.store
       features.adopt({ ...features.state, level })
@@ -218,7 +218,7 @@ describe('to the topics of other groups', () => {
     await assertStored(pair, await pair.home.bodies('q'))
   })
 
-  it('completes a batch of which a crash has left a part', async (t) => {
+  it('completes a batch of which a crash has left a part [sweep]', async (t) => {
     const counts = new Set<number>()
     for (const share of [0.1, 0.3, 0.6, 0.95]) {
       const pair = new Pair(t)

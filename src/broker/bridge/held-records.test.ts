@@ -66,7 +66,7 @@ describe('records in topics and streams', () => {
     assert.deepEqual([...counts], [1, 5])
   })
 
-  it('are completed once, between the records of others, also after a second crash', async (t) => {
+  it('are completed once, between the records of others, also after a second crash [sweep]', async (t) => {
     const bodies = Array.from({ length: 12 }, (_, index) => `m${index % 2}`)
     for (const share of [0.2, 0.5, 0.8]) {
       const test = await opened(t)
@@ -99,7 +99,7 @@ describe('records in topics and streams', () => {
     }
   })
 
-  it('get a due message once', async (t) => {
+  it('get a due message once [sweep]', async (t) => {
     for (const share of SHARES) {
       const test = await opened(t)
       test.exchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } })
@@ -134,7 +134,7 @@ describe('records in topics and streams', () => {
     assert.equal(test.broker.queues.totals.published, 8)
   })
 
-  it('keep nothing of a transaction whose queues fail', async (t) => {
+  it('keep nothing of a transaction whose queues fail [sweep]', async (t) => {
     const test = await opened(t)
     commit(test, message('a'))
     const { mock } = t.mock.method(test.broker.queues, 'publishAll', () => {

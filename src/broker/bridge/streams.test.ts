@@ -99,7 +99,7 @@ describe('streams', () => {
     assert.deepEqual(receiver.bodies, ['a', 'a', 'plain'])
   })
 
-  it('keep messages for ever, unless an argument or a policy limits them', async (t) => {
+  it('keep messages for ever, unless an argument or a policy limits them [sweep]', async (t) => {
     const test = new TestBridge(t, { fileBytes: 65_536 })
     const limits = {
       kept: {},

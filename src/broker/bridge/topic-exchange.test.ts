@@ -249,7 +249,7 @@ describe('from topics to amq.topic', () => {
     }
   })
 
-  it('routes each stored message exactly once, whenever the broker crashes', async (t) => {
+  it('routes each stored message exactly once, whenever the broker crashes [sweep]', async (t) => {
     const test = withOrders(t)
     test.subscribe('q', 'orders')
     await test.pass(2000)

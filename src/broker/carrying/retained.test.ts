@@ -100,7 +100,7 @@ describe('records that outlive their log files', () => {
   })
 })
 
-describe('a full disk', () => {
+describe('a full disk [sweep]', () => {
   /** Leaves so much of the disk used. */
   function squeeze({ disk }: TestRetention, usedRatio: number): void {
     disk.capacityBytes = 2 ** 30

@@ -79,7 +79,7 @@ describe('the catalogue', () => {
     assert.equal(await change('b', raise('x')), 2)
   })
 
-  it('refuses a copy that a restored keeper contradicts, also after it has passed that revision', async () => {
+  it('refuses a copy that a restored keeper contradicts, also after it has passed that revision [sweep]', async () => {
     const { change, copy, disk, of, test } = await setUp()
     const [image, early] = [imageOf(disk, 'kill'), copy('b').position]
     await test.start('a', { disk: imageOf(disk, 'kill') })

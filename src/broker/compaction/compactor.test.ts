@@ -86,7 +86,7 @@ describe('compaction', () => {
     assert.deepEqual([filesOf(kept), queueOf(kept.broker, 'T').localStart], [files, 0])
   })
 
-  it('lets small queues share files, also if they become due one by one', async () => {
+  it('lets small queues share files, also if they become due one by one [sweep]', async () => {
     const kept = new TestRetention(USUAL)
     const queues = Array.from({ length: 20 }, (_, index) => kept.topic(`T${index}`, EAGER))
     for (const queue of queues) putMany(kept, queue, 1, 1)

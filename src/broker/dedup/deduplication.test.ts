@@ -257,7 +257,7 @@ describe('Deduplication', () => {
     await run.test.close()
   })
 
-  it('deletes the oldest keys when there are more than dedupKeysMax', async () => {
+  it('deletes the oldest keys when there are more than dedupKeysMax [sweep]', async () => {
     const run = DedupRun.open({ dedupKeysMax: 1000 })
     for (let round = 0; round < 30; round++) {
       for (let i = 0; i < 100; i++) void run.put(`k${round * 100 + i}`, 'x')
@@ -298,7 +298,7 @@ describe('Deduplication', () => {
     await run.test.close()
   })
 
-  it('keeps all keys if a file is lost, and the next run stores nothing', async () => {
+  it('keeps all keys if a file is lost, and the next run stores nothing [sweep]', async () => {
     let run = DedupRun.open()
     for (const key of ['a', 'b', 'c']) {
       await run.send(key, key)

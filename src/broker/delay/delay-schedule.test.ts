@@ -151,7 +151,7 @@ describe('DelaySchedule', () => {
     await test.close()
   })
 
-  it('treats a level above the highest as the highest, and 0 or no level as no delay', async () => {
+  it('treats a level above the highest as the highest, and 0 or no level as no delay [sweep]', async () => {
     const test = BrokerFixture.open()
     test.topic('orders')
     await test.send({ topic: 'orders', body: 'highest', properties: { DELAY: '99' } })
@@ -189,7 +189,7 @@ describe('DelaySchedule', () => {
     await test.close()
   })
 
-  it('delivers the same messages together while others are being sent', async () => {
+  it('delivers the same messages together while others are being sent [sweep]', async () => {
     const test = BrokerFixture.open()
     test.topic('orders', 1)
     for (let i = 0; i < 700; i++) {
@@ -313,7 +313,7 @@ describe('DelaySchedule', () => {
     await slow.close()
   })
 
-  it('is not blocked by offsets beyond the end of the log, RocketMQ issue #1869', async () => {
+  it('is not blocked by offsets beyond the end of the log, RocketMQ issue #1869 [sweep]', async () => {
     for (const [snapshot, expected] of [
       ['{"offsetTable":{1:25477423,2:3},"logOffset":0}', ['a', 'b']],
       ['{"offsetTable":{1:2},"logOffset":99999999}', ['a', 'b']],
@@ -346,7 +346,7 @@ describe('DelaySchedule', () => {
     await again.close()
   })
 
-  it('retries only the failed copies, RocketMQ issues #9248 and #6984', async () => {
+  it('retries only the failed copies, RocketMQ issues #9248 and #6984 [sweep]', async () => {
     for (let failing = 1; failing <= 6; failing++) {
       const { test, disk } = faultyBroker()
       test.topic('orders', 1)
@@ -382,7 +382,7 @@ describe('DelaySchedule', () => {
     await test.close()
   })
 
-  it('skips damaged records, and delivers the others', async () => {
+  it('skips damaged records, and delivers the others [sweep]', async () => {
     for (const damaged of [[0], [1], [3], [1, 2], [0, 1, 2, 3]]) {
       const { test, disk } = faultyBroker()
       test.topic('orders')

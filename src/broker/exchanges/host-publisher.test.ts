@@ -101,7 +101,7 @@ describe('HostPublisher', () => {
     assert.throws(() => test.bind('amq.headers', 'all', '', { 'x-match': 'some' }), /Invalid x-match/)
   })
 
-  it('hashes by weight, and moves only the keys of a removed queue', (t) => {
+  it('hashes by weight, and moves only the keys of a removed queue [sweep]', (t) => {
     const test = new TestHosts(t)
     test.exchange('x', 'x-consistent-hash', { arguments: { 'hash-property': 'message_id' } })
     for (const weight of '136') test.bind('x', test.queue(weight).name, weight)

@@ -115,7 +115,7 @@ describe('exchanges and bindings', () => {
       }
     })
 
-  it('are complete after a restatement with changes between its items', (t) => {
+  it('are complete after a restatement with changes between its items [sweep]', (t) => {
     const test = new TestHosts(t)
     const step = stepper(test, new Model(), new SeededRandom(4))
     const { state } = test.host

@@ -91,7 +91,7 @@ describe('the directory of virtual hosts', () => {
     assert.deepEqual(deleted, ['lone'])
   })
 
-  it('keeps the queues of a disputed name, also at a group that has lost the dispute', async () => {
+  it('keeps the queues of a disputed name, also at a group that has lost the dispute [sweep]', async () => {
     const { addQueue, change, hostsOf, of, put, test } = await setUp()
     await put('a', 'x')
     await change((draft) => draft.set(DISPUTES, 'vhost:x', { groups: ['b'] }))

@@ -73,7 +73,7 @@ describe('the source of an import', () => {
     }
   })
 
-  it('names the offsets of a damaged block of retained records', async () => {
+  it('names the offsets of a damaged block of retained records [sweep]', async () => {
     for (const place of ['first', 'second', 'last'] as const) {
       const kept = await compactedTopic()
       await kept.expire()

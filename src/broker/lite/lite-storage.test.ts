@@ -94,7 +94,7 @@ describe('the index of lite topics', () => {
     assert.deepEqual([await f.drain(), f.lite.reports.broker().currentLmqNum], [['b2'], 1])
   })
 
-  it('deletes only idle ones while it is behind', async (t) => {
+  it('deletes only idle ones while it is behind [sweep]', async (t) => {
     const f = new LiteFixture().declare({ 'lite.topic.expiration': '15' })
     await f.send('a0', 'b0')
     const full = t.mock.method(f.lite.index.families, 'checkRoom', (of?: string) => assert.ok(!of))
@@ -121,7 +121,7 @@ describe('the index of lite topics', () => {
     assert.deepEqual(await f.drain(), ['a0'])
   })
 
-  it('refuses messages when it has used its memory, and still delivers confirmed ones', async () => {
+  it('refuses messages when it has used its memory, and still delivers confirmed ones [sweep]', async () => {
     const f = new LiteFixture({}, { memoryBytes: 150_000 }).declare()
     const fill = async (): Promise<void> => {
       for (const name of numbered('n', 300)) {

@@ -64,7 +64,7 @@ describe('consumers of lite topics', () => {
     assert.deepEqual([evicted, await f.drain(), await f.drain('two')], [['a', 'a'], ['b0'], ['a0', 'a1']])
   })
 
-  it('start where they ask to', async () => {
+  it('start where they ask to [sweep]', async () => {
     const f = new LiteFixture().declare()
     await f.send('a0')
     const laterMs = f.test.clock.nowMs()

@@ -158,7 +158,7 @@ it('a recall deletes only a message of its own topic, also after a restart', asy
   await test.close()
 })
 
-it('a topic with many groups is deleted with few syncs, also at a slave', async (t) => {
+it('a topic with many groups is deleted with few syncs, also at a slave [sweep]', async (t) => {
   const { test } = TestTransactions.open()
   const { deletions, offsets, tableCopies, topics } = test.broker
   const slave = BrokerFixture.open({ settings: { isSlave: true, brokerId: 1 } })

@@ -468,7 +468,7 @@ describe('Metadata with a large table', () => {
     assert.equal(next.disk.listSync('/store/ternmq/journal').length, 1)
   })
 
-  it('leaves the last space to the start, and starts if a large table does not fit', async () => {
+  it('leaves the last space to the start, and starts if a large table does not fit [sweep]', async () => {
     for (const [freeBytes, isWritten] of [
       [64 * 1024, false],
       [1100 * 1024, true],

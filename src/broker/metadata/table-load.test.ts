@@ -64,7 +64,7 @@ describe('the load of a large table', () => {
   })
 
   for (const isChanged of [false, true])
-    it(`has the same result if the tables are ${isChanged ? 'changed and ' : ''}swept meanwhile`, async () => {
+    it(`has the same result if the tables are ${isChanged ? 'changed and ' : ''}swept meanwhile [sweep]`, async () => {
       const { master, prepare, slave } = await openBoth()
       const { offsets, store, topics } = slave.broker
       const takes = FILES.map((fileName) => runToEnd(prepare(fileName)))
@@ -80,7 +80,7 @@ describe('the load of a large table', () => {
       await slave.close()
     })
 
-  it('keeps its place among the lines of the journal', async () => {
+  it('keeps its place among the lines of the journal [sweep]', async () => {
     const { disk, prepare, slave } = await openBoth()
     const { tableCopies } = slave.broker
     const take = runToEnd(prepare('consumerOffset.json'))
@@ -97,7 +97,7 @@ describe('the load of a large table', () => {
   })
 
   for (const isEnded of [false, true])
-    it(`is ${isEnded ? 'saved after the end' : 'not saved before the end'} of one change`, async () => {
+    it(`is ${isEnded ? 'saved after the end' : 'not saved before the end'} of one change [sweep]`, async () => {
       const { open, prepare, slave } = await openBoth()
       const steps = slave.broker.tableCopies.asOneChange(
         (function* () {

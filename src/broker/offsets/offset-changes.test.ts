@@ -95,7 +95,7 @@ describe('OffsetReset', () => {
 })
 
 describe('OffsetChanges', () => {
-  it('keep changes and pending resets after kill -9', async () => {
+  it('keep changes and pending resets after kill -9 [sweep]', async () => {
     const first = await setUp()
     await reset(first.test, wanted(0))
     await first.test.clock.settle()

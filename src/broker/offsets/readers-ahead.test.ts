@@ -55,7 +55,7 @@ describe('a consumer that has read messages of a lost master', () => {
     assert.equal(test.broker.offsets.find('billing', 'orders')?.get(0), 2)
   })
 
-  it('continues if it has read the new messages at a slave', async (t) => {
+  it('continues if it has read the new messages at a slave [sweep]', async (t) => {
     const { pull, test } = await start(t, 'slave')
     const ranges = [
       { from: OLD + 1, to: OLD + 2 },

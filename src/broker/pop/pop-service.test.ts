@@ -78,7 +78,7 @@ describe('PopService', () => {
     await pops.test.close()
   })
 
-  it('keeps the count of an ordered message if it is killed between its acknowledgement and the next pop', async () => {
+  it('keeps the count of an ordered message if it is killed between its acknowledgement and the next pop [sweep]', async () => {
     const ordered = { isOrdered: true, countMax: 1 }
     const outcomes = new Set<string>()
     for (let ops = 0, hasCrashed = true; hasCrashed; ops++) {
@@ -253,7 +253,7 @@ describe('PopService', () => {
     await pops.test.close()
   })
 
-  it('skips popped messages with damaged records, and redelivers the others', async () => {
+  it('skips popped messages with damaged records, and redelivers the others [sweep]', async () => {
     for (const damaged of [[0], [1], [3], [1, 2], [0, 1, 2, 3]]) {
       const clock = new VirtualClock(TEST_START_MS)
       const disk = new FaultyDisk({ clock })

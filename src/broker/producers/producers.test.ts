@@ -48,7 +48,7 @@ describe('idempotent producers', () => {
     assert.equal(kafka.queue().maxOffset, 13)
   })
 
-  it('continue after a kill if the records after their saved state are deleted', async (t) => {
+  it('continue after a kill if the records after their saved state are deleted [sweep]', async (t) => {
     const { test, broker, clock, kafka, killed, producers } = setUp(t, {
       retention: { ...testSettings().retention, fileReservedHours: 0 },
     })
@@ -293,7 +293,7 @@ describe('transactions of Kafka producers', () => {
     assert.ok(lines.join().length < 300, lines.join())
   })
 
-  it('keep the log while they are open, and are forgotten with it', async (t) => {
+  it('keep the log while they are open, and are forgotten with it [sweep]', async (t) => {
     const { test, broker, clock, kafka, producers } = setUp(t)
     const expire = async (): Promise<void> => {
       for (let count = 0; count < 60; count++) await test.send({ topic: TEST_TOPIC, queueId: 1 })

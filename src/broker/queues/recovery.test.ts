@@ -109,7 +109,7 @@ async function damage(f: QueuesFixture, queueId: number, offset: number) {
 }
 
 describe('the recovery of queues', () => {
-  it('matches a model through stops, kills and power losses', async () => {
+  it('matches a model through stops, kills and power losses [sweep]', async () => {
     for (let seed = 1; seed <= 4; seed++) {
       const walk = new Walk(seed)
       for (let step = 0; step < 150; step++) await walk.step()
@@ -118,7 +118,7 @@ describe('the recovery of queues', () => {
     }
   })
 
-  it('keeps changes that are made during a restatement, and entries of several records', async () => {
+  it('keeps changes that are made during a restatement, and entries of several records [sweep]', async () => {
     for (const rounds of [2, 5, 9, 14, 30]) {
       const f = new QueuesFixture({ commitLogFileBytes: 4096 })
       const queues = numbers(200).map((name) => f.queue(name))
@@ -241,7 +241,7 @@ describe('the recovery of queues', () => {
     assert.deepEqual([(await f.consume('q')).bodies, f.engine.totals.lost], [['a', 'c'], 1])
   })
 
-  it('loses no message with any record of the journal', async () => {
+  it('loses no message with any record of the journal [sweep]', async () => {
     for (let offset = 0, end = 1; offset < end; offset++) {
       const f = new QueuesFixture({ commitLogFileBytes: 4096 })
       for (const body of numbers(11)) {

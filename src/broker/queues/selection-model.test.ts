@@ -196,7 +196,7 @@ class Model {
 
 describe('a queue with selectors and groups', () => {
   for (let seed = 0; seed < SEEDS; seed++)
-    it(`follows its model, seed ${seed}`, async () => {
+    it(`follows its model, seed ${seed}${seed > 0 ? ' [sweep]' : ''}`, async () => {
       const model = new Model(seed)
       for (let round = 0; round < 200; round++) await model.round()
     })

@@ -47,7 +47,7 @@ describe('the start of a queue', () => {
       }
     })
 
-  it('stays if a flipped bit moves the last dead batch over live offsets', async () => {
+  it('stays if a flipped bit moves the last dead batch over live offsets [sweep]', async () => {
     const test = await afterExpiry([...singles(251), 5])
     assert.equal(test.queue.entries.slotOf(255), 1)
     const stored = await test.add([8, 0, 0, 0])

@@ -41,7 +41,7 @@ for (const level of [4, 5])
       assert.deepEqual(kept.problems, [])
     })
 
-    it('are found with more keys than the memory has room for', async () => {
+    it('are found with more keys than the memory has room for [sweep]', async () => {
       const kept = new TestRetention({ level, memoryBytes: 4 * 1024 * 1024 })
       const queue = kept.topic('T', COMPACT)
       const sent: TestRecord[] = []

@@ -67,7 +67,7 @@ describe('a queue file that is packed during a search', () => {
     assert.equal(found, undefined)
   })
 
-  it('still has all sizes of its live records', async () => {
+  it('still has all sizes of its live records [sweep]', async () => {
     const { found, later } = await acrossPack({ heldRead: 2, start: 800 }, ({ store }, queue) => {
       return entryBytes(store.log.files, queue, { from: 820, end: 900 })
     })
@@ -76,7 +76,7 @@ describe('a queue file that is packed during a search', () => {
 })
 
 describe('the filler of a packed queue file', () => {
-  it('hides no message if one of its bits flips', async () => {
+  it('hides no message if one of its bits flips [sweep]', async () => {
     const { queue, run: first } = await beforePack()
     await pack(first, queue)
     await first.clock.advance(11_000)
@@ -116,7 +116,7 @@ describe('a packed queue file that loses its only page', () => {
   })
 })
 
-describe('a damaged entry that seems to have expired', () => {
+describe('a damaged entry that seems to have expired [sweep]', () => {
   it('hides no earlier message if a lost page has taken its log offset', async () => {
     const first = new TestReclaim(OPTIONS)
     first.topic('orders')
@@ -146,7 +146,7 @@ describe('a damaged entry that seems to have expired', () => {
 })
 
 describe('a packed queue without records in the log', () => {
-  it('keeps its end if a bit flips in the offset of its last entry', async () => {
+  it('keeps its end if a bit flips in the offset of its last entry [sweep]', async () => {
     const { queue, run } = await beforePack()
     await sortEarly(run.test)
     await run.clock.advance(11_000)

@@ -87,7 +87,7 @@ describe('reclaiming', () => {
     assert.deepEqual(await run.test.bodies('orders'), orders)
   })
 
-  it('destroys nothing that the group has not committed or copied', async () => {
+  it('destroys nothing that the group has not committed or copied [sweep]', async () => {
     const { run } = await withOrders()
     const group = { isCommitted: false, copiedEnd: Number.POSITIVE_INFINITY }
     run.store.copyRule = {
@@ -166,7 +166,7 @@ describe('reclaiming', () => {
     assert.match(run.problems.join(), /a sorted log file had a damaged part/)
   })
 
-  it('stays below twice the live bytes plus three files, and writes a long-lived message twice', async () => {
+  it('stays below twice the live bytes plus three files, and writes a long-lived message twice [sweep]', async () => {
     // two seconds stand for a day
     const [fileBytes, index] = [64 * KIB, { slotCount: 50, entryCount: 100_000 }]
     const retention = { fileReservedHours: 6 / 3600, maxUsedRatio: 1, deleteWhen: [...Array(24).keys()] }
@@ -201,7 +201,7 @@ describe('reclaiming', () => {
   })
 })
 
-describe('a filling disk', () => {
+describe('a filling disk [sweep]', () => {
   const capacityBytes = 16 * MIB
 
   for (const fileBytes of [MIB / 2, 4 * MIB, 10 * MIB]) {

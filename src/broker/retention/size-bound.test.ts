@@ -71,7 +71,7 @@ describe('the entries of records that have left the log', () => {
     assert.ok(start <= expected, `${start} is after ${expected}`)
   })
 
-  it('leave files in which the scrubber finds no damage', async () => {
+  it('leave files in which the scrubber finds no damage [sweep]', async () => {
     const { run } = await withDeadEntries({ scrub: { bytesPerSecond: 2 ** 30, intervalMs: 3_600_000 } })
     await cleanLog(run.test)
     const read = new Set<string>()
@@ -84,7 +84,7 @@ describe('the entries of records that have left the log', () => {
     assert.deepEqual([run.bytesIn(QUEUE_DIR) < 4096, run.problems], [true, []])
   })
 
-  it('leave a queue file that is repaired like any other', async () => {
+  it('leave a queue file that is repaired like any other [sweep]', async () => {
     const { bodies, run: first } = await withDeadEntries()
     await cleanLog(first.test)
     const path = `${QUEUE_DIR}/${'0'.repeat(20)}`

@@ -46,7 +46,7 @@ describe('after early sorting and a kill', () => {
     assert.deepEqual(await run.test.bodies('orders'), [])
   })
 
-  it('a deletion before the log that a replica has learnt late hides only the older timer', async () => {
+  it('a deletion before the log that a replica has learnt late hides only the older timer [sweep]', async () => {
     const first = started()
     await first.test.send({ topic: 'orders', properties: { TIMER_DELAY_SEC: '10' } })
     const deletedEnd = first.store.log.end

@@ -63,7 +63,7 @@ describe('MessageRetry', () => {
     }
   })
 
-  it('rejects the request if the disk has not confirmed the message', async () => {
+  it('rejects the request if the disk has not confirmed the message [sweep]', async () => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
     const test = BrokerFixture.open({ host: testHost(disk, clock), store: { flushDiskType: 'SYNC_FLUSH' } })
@@ -110,7 +110,7 @@ describe('MessageRetry', () => {
     )
   })
 
-  it('retries 16 times, a level later each time, and then stores one dead letter', async (t) => {
+  it('retries 16 times, a level later each time, and then stores one dead letter [sweep]', async (t) => {
     const test = opened(t)
     let at = await test.send({ topic: 'orders', body: 'm', properties: { UNIQ_KEY: 'id-1' } })
     const originId = `7F00000100002A9F${at.toString(16).toUpperCase().padStart(16, '0')}`
@@ -138,7 +138,7 @@ describe('MessageRetry', () => {
     assert.deepEqual([readQueueNums, writeQueueNums, perm], [1, 1, 6])
   })
 
-  it('uses the delay level that a client requests, but no higher than the highest', async (t) => {
+  it('uses the delay level that a client requests, but no higher than the highest [sweep]', async (t) => {
     const test = opened(t)
     const at = await test.send({ topic: 'orders', properties: { DELAY: '0', TIMER_DELIVER_MS: '1' } })
     await sendBack(test, at, { delayLevel: 1 })

@@ -300,7 +300,7 @@ describe('a pair that has left a contested name', () => {
     assert.deepEqual(await teams.a.bodies(), ['old'])
   })
 
-  it('moves the right retry to the dead letters', async (t) => {
+  it('moves the right retry to the dead letters [sweep]', async (t) => {
     const teams = new Teams(t)
     await teams.settled(teams.test.broker.pops.deadLetters.move((await popBoth(teams)).moved))
     assert.deepEqual(await teams.test.bodies('%DLQ%a'), ['moved'])

@@ -106,7 +106,7 @@ describe('a large batch', () => {
     assert(results.some(({ physicalOffsets }) => physicalOffsets[0] === FILE_BYTES))
   })
 
-  it('is refused as a whole if its last message is invalid, and does not hold up the next one', async (t) => {
+  it('is refused as a whole if its last message is invalid, and does not hold up the next one [sweep]', async (t) => {
     const { test, results, send, ended } = setUp(t)
     const refused = assert.rejects(send([...messages('a'), { body: Buffer.alloc(0) }]) ?? Promise.resolve(), {
       kind: 'badBody',
@@ -134,7 +134,7 @@ describe('a large batch', () => {
     })
   }
 
-  it('leaves nothing behind if the disk refuses it, and is complete after a kill', async (t) => {
+  it('leaves nothing behind if the disk refuses it, and is complete after a kill [sweep]', async (t) => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
     const { test, results, send, ended } = setUp(undefined, { host: testHost(disk, clock) })

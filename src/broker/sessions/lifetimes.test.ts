@@ -40,7 +40,7 @@ describe('a persistent session', () => {
     assert.deepEqual((await test.connect('c')).releases, [])
   })
 
-  it('uses a packet id again only when the end of its last use is stored', async () => {
+  it('uses a packet id again only when the end of its last use is stored [sweep]', async () => {
     const test = new SessionsFixture({ commitLogFileBytes: 2 ** 24, consumeQueueFileBytes: 2_000_000 })
     const link = await test.subscriber('c', 'a', 2)
     test.send('a', '1', 2)
@@ -55,7 +55,7 @@ describe('a persistent session', () => {
     assert.deepEqual([await test.drain(link), link.packetIds], [[...'123'], [1, 1, 0]])
   })
 
-  it('pauses at the limit of QoS 2, which does not count QoS 1', async () => {
+  it('pauses at the limit of QoS 2, which does not count QoS 1 [sweep]', async () => {
     for (const request of [CLEAN, {}]) {
       const test = new SessionsFixture()
       const link = await test.subscriber('c', '#', 2, { ...request, qos2Max: 2 })

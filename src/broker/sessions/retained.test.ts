@@ -50,7 +50,7 @@ describe('retained messages', () => {
     assert.deepEqual(counts, [1, 1, 1, 2])
   })
 
-  it('arrive at the pace of the client, and never after a newer message', async () => {
+  it('arrive at the pace of the client, and never after a newer message [sweep]', async () => {
     for (const request of [CLEAN, {}]) {
       const test = new SessionsFixture()
       test.limit({ backlogCountMax: 1000 })
@@ -76,7 +76,7 @@ describe('retained messages', () => {
     assert.deepEqual(await test.drain(link), ['0', 'live'])
   })
 
-  it('continue after a disconnect, and begin again after a crash', async () => {
+  it('continue after a disconnect, and begin again after a crash [sweep]', async () => {
     for (const crashes of [false, true]) {
       const test = new SessionsFixture()
       retainMany(test, 700)
@@ -91,7 +91,7 @@ describe('retained messages', () => {
     }
   })
 
-  it('follow no newer message after a crash, unless the client has subscribed again', async () => {
+  it('follow no newer message after a crash, unless the client has subscribed again [sweep]', async () => {
     for (const subscribesAgain of [false, true]) {
       const test = new SessionsFixture()
       retainMany(test, 700)

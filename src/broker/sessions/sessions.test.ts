@@ -96,7 +96,7 @@ describe('Sessions', () => {
     await assert.rejects(test.connect('d'), /limit of 1 sessions/)
   })
 
-  it('returns to the state of the log after a failed write', async () => {
+  it('returns to the state of the log after a failed write [sweep]', async () => {
     const test = new SessionsFixture()
     const first = await test.subscriber('c', 'a')
     test.send('a', 'stored')

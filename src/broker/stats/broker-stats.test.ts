@@ -26,7 +26,7 @@ describe('BrokerStats', () => {
     assert.equal(stats.find('BROKER_GET_NUMS_WITHOUT_SYSTEM_TOPIC', 'TestCluster')?.statsMinute.sum, 12)
   })
 
-  it('samples many topics over several turns', async (t) => {
+  it('samples many topics over several turns [sweep]', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
     const { stats, topics } = test.broker
@@ -200,7 +200,7 @@ describe('BrokerStats', () => {
     assert.deepEqual(stats.find('TOPIC_PUT_LATENCY', '0@orders')?.statsMinute, { sum: 0, tps: 0, avgpt: 0 })
   })
 
-  it('stops sampling deleted topics and groups (R20, issues apache/rocketmq#8463, #8959)', async (t) => {
+  it('stops sampling deleted topics and groups (R20, issues apache/rocketmq#8463, #8959) [sweep]', async (t) => {
     const test = BrokerFixture.open({ settings: { autoCreatedTopicsMax: 10_000 } })
     t.after(() => test.close())
     for (let i = 0; i < 500; i++) {

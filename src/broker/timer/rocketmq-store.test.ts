@@ -74,7 +74,7 @@ describe('a store that RocketMQ wrote', () => {
     await test.close()
   })
 
-  it('does not deliver again what RocketMQ has delivered since it saved its progress', async () => {
+  it('does not deliver again what RocketMQ has delivered since it saved its progress [sweep]', async () => {
     const test = openedOn('store-clean', (disk) => {
       replaceFileSync(disk, '/store/config/delayOffset.json', Buffer.from('{"offsetTable":{}}'))
       const progress = Buffer.alloc(56)
@@ -88,7 +88,7 @@ describe('a store that RocketMQ wrote', () => {
     await test.close()
   })
 
-  it('delivers each delayed message once after a kill', async () => {
+  it('delivers each delayed message once after a kill [sweep]', async () => {
     const test = openedOn('store-kill9')
     test.clock.pass(60 * HOUR_MS)
     await test.clock.advance(3000)

@@ -197,7 +197,7 @@ describe('TimerSchedule', () => {
     await test.close()
   })
 
-  it('delivers messages in the order in which they are due', async () => {
+  it('delivers messages in the order in which they are due [sweep]', async () => {
     const { test } = faultyBroker()
     const times = Array.from({ length: 500 }, (_, i) => 1000 + ((i * 7919) % 20_000))
     for (const [i, afterMs] of times.entries()) {
@@ -338,7 +338,7 @@ describe('TimerSchedule', () => {
     }
   })
 
-  it('rebuilds its index while it runs if a file is damaged or deleted', async () => {
+  it('rebuilds its index while it runs if a file is damaged or deleted [sweep]', async () => {
     for (const isDeleted of [false, true]) {
       const { test, disk } = faultyBroker()
       const bodies = Array.from({ length: 2100 }, (_, index) => `m${index}`)
@@ -427,7 +427,7 @@ describe('TimerSchedule', () => {
     }
   })
 
-  it('keeps few of many timers in memory, and reads few at the start', async () => {
+  it('keeps few of many timers in memory, and reads few at the start [sweep]', async () => {
     const first = faultyBroker()
     for (let i = 0; i < 1000; i++) {
       putAt(first.test, `m${i}`, 60_000 + i)
@@ -444,7 +444,7 @@ describe('TimerSchedule', () => {
     await second.test.close()
   })
 
-  it('saves its timers and then moves them, if saving is the first to notice that the clock was set', async () => {
+  it('saves its timers and then moves them, if saving is the first to notice that the clock was set [sweep]', async () => {
     const clock = new SetClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
     const warnings: string[] = []

@@ -114,7 +114,7 @@ describe('TransactionChecks', () => {
     await tx.close()
   })
 
-  it('counts only checks that were sent, and parks no message without a check (issue apache/rocketmq#8311)', async () => {
+  it('counts only checks that were sent, and parks no message without a check (issue apache/rocketmq#8311) [sweep]', async () => {
     const tx = TestTransactions.open()
     await tx.prepare('immune', { CHECK_IMMUNITY_TIME_IN_SECONDS: '1200' })
     await tx.prepare('alone', { PGROUP: 'gone' })
@@ -145,7 +145,7 @@ describe('TransactionChecks', () => {
     await tx.close()
   })
 
-  it('parks a message without a producer before it expires in the log', async () => {
+  it('parks a message without a producer before it expires in the log [sweep]', async () => {
     const retention = { ...testSettings().retention, fileReservedHours: 1 }
     const tx = TestTransactions.open({ store: { retention } })
     await tx.prepare('m', { PGROUP: 'gone' })
@@ -156,7 +156,7 @@ describe('TransactionChecks', () => {
     await tx.close()
   })
 
-  it('checks a message that expired during a downtime before it parks it', async () => {
+  it('checks a message that expired during a downtime before it parks it [sweep]', async () => {
     const hours = Array.from({ length: 24 }, (_, hour) => hour)
     const retention = { ...testSettings().retention, deleteWhen: hours }
     const open = { settings: { transactionCheckMax: 1 }, store: { retention, commitLogFileBytes: 4096 } }

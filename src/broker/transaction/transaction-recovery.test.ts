@@ -127,7 +127,7 @@ describe('TransactionRecovery', () => {
     }
   })
 
-  it('treats copies without a reference to the original as one transaction', async () => {
+  it('treats copies without a reference to the original as one transaction [sweep]', async () => {
     let tx = TestTransactions.open()
     const half = await tx.prepare('m')
     await copyUnmarked(tx, half, 1)

@@ -105,7 +105,7 @@ describe('Transactions', () => {
     await tx.close()
   })
 
-  it('respond to a repeated commit, and deliver the message once', async () => {
+  it('respond to a repeated commit, and deliver the message once [sweep]', async () => {
     let tx = TestTransactions.open()
     const half = await tx.prepare('m')
     const responses = [tx.request(half, 'COMMITTED'), tx.request(half, 'COMMITTED')]

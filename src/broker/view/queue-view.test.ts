@@ -125,7 +125,7 @@ describe('QueueView', () => {
     }
   })
 
-  it('finds times and single records in all sources', async (t) => {
+  it('finds times and single records in all sources [sweep]', async (t) => {
     const { queue, settled, source, times, views } = await setUp(t)
     const view = views.of(queue, 'topic')
     for (const [offset, timeMs] of times.entries()) {

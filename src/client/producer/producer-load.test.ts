@@ -89,7 +89,7 @@ describe('Producer under load', () => {
     assert.equal((await cluster.result(producer.send({ topic: 'orders', body: 'x' }))).status, 'SEND_OK')
   })
 
-  it('delays one-way sends while the kernel accepts no data', async () => {
+  it('delays one-way sends while the kernel accepts no data [sweep]', async () => {
     const cluster = await TestCluster.of('a')
     cluster.topic('orders', 1)
     const producer = await producerOf(cluster, { compressBytesMin: 1e9, inFlightBytesMax: 4_000_000 })

@@ -83,7 +83,7 @@ describe('Driver', () => {
     await settle(cluster)
   })
 
-  it('leaves whole groups after a cancellation in any round, and can plan again at once', async () => {
+  it('leaves whole groups after a cancellation in any round, and can plan again at once [sweep]', async () => {
     for (let seed = 0; seed < 120; seed++) {
       const cluster = new ModelCluster(seed, SMALL)
       cluster.restartChance = 0.5
@@ -158,7 +158,7 @@ describe('Driver', () => {
     assert.ok(isIdle(cluster))
   })
 
-  it('gives new machines members and leaders, and keeps a preferred leader', async () => {
+  it('gives new machines members and leaders, and keeps a preferred leader [sweep]', async () => {
     const cluster = new ModelCluster(3, { machines: 3, groups: 12 })
     cluster.restartChance = 0.3
     cluster.groups.get('g0')?.preferred.push('n0')

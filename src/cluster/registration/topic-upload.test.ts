@@ -116,7 +116,7 @@ it('topics that change between the parts of a registration arrive as they are la
   assertAll()
 })
 
-it('a broker is not ready after a part, stays ready in an outage, and soon registers all again', async (t) => {
+it('a broker is not ready after a part, stays ready in an outage, and soon registers all again [sweep]', async (t) => {
   const { assertAll, broker, clock, namesrv, registration, start } = open(t)
   namesrv.onPart = (count) => {
     namesrv.isDown = count === 2

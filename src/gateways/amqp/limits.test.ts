@@ -65,7 +65,7 @@ describe('bad input of an AMQP client', () => {
 })
 
 describe('the memory of AMQP connections', () => {
-  it('lets large messages of many publishers and consumers take turns', async (t) => {
+  it('lets large messages of many publishers and consumers take turns [sweep]', async (t) => {
     const amqp = await TestAmqp.open(t, SMALL_BUDGET)
     const [status, clients] = [amqp.queue('q'), await clientsOf(amqp, 24)]
     const frames = publishFrames(1, 'q', LARGE)
@@ -100,7 +100,7 @@ describe('the memory of AMQP connections', () => {
       assert.equal(status().ready, 1)
     })
 
-  it('suffices for basic.get of large messages on many channels at once', async (t) => {
+  it('suffices for basic.get of large messages on many channels at once [sweep]', async (t) => {
     const amqp = await TestAmqp.open(t, SMALL_BUDGET)
     const client = await amqp.connect()
     amqp.queue('q')
@@ -146,7 +146,7 @@ describe('a full disk', () => {
     await amqp.expect(client, 'connection.unblocked', 'basic.ack ..2')
   })
 
-  it('is drained while blocked publishers hold all the memory that they get, and loses none of them', async (t) => {
+  it('is drained while blocked publishers hold all the memory that they get, and loses none of them [sweep]', async (t) => {
     const amqp = await TestAmqp.open(t, SMALL_BUDGET)
     const [status, consumer] = [amqp.queue('q'), await amqp.connect()]
     const publishers = await clientsOf(amqp, 16)

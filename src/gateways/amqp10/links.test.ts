@@ -84,7 +84,7 @@ describe('a link of AMQP 1.0', () => {
     assert.deepEqual([amqp.counts, amqp.budget.memory.usedBytes], [[1, 0], before])
   })
 
-  it('lets large messages wait for the memory budget', async (t) => {
+  it('lets large messages wait for the memory budget [sweep]', async (t) => {
     const amqp = await TestAmqp10.open(t, { memoryBytesMax: 8 * 2 ** 20 })
     const clients = []
     while (clients.length < 12) clients.push(await amqp.connect())

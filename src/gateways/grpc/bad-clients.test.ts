@@ -91,7 +91,7 @@ describe('after 30 s, on a connection with other traffic,', () => {
     await grpc.send(message('orders', Buffer.alloc(MIB)))
   })
 
-  it('streams end that their client leaves open, does not read, or resets without an error', async (t) => {
+  it('streams end that their client leaves open, does not read, or resets without an error [sweep]', async (t) => {
     const { grpc, memory, raw } = await opened(t)
     const open = (id: number) => [headersFrame(id, 'QueryRoute'), frame(DATA, 0, id, ROUTE)]
     const window = (id: number) => numberFrame(WINDOW_UPDATE, id, MIB)
@@ -151,7 +151,7 @@ describe('memory', () => {
     assert.equal(memory.usedBytes, 0)
   })
 
-  it('of a large request that waits is no more than its window, and the request then succeeds', async (t) => {
+  it('of a large request that waits is no more than its window, and the request then succeeds [sweep]', async (t) => {
     const { grpc, memory } = await opened(t)
     const first = grpc.client.open('SendMessage')
     first.stream.write(prefixOf(MIB))
@@ -166,7 +166,7 @@ describe('memory', () => {
     assert.ok((await grpc.receive('g', 'orders'))[0]?.body.equals(body))
   })
 
-  it('has room for a large request beside any number of waiting calls', async (t) => {
+  it('has room for a large request beside any number of waiting calls [sweep]', async (t) => {
     const { grpc, log } = await opened(t, { memoryBytesMax: 2 * MIB })
     const greedy = await grpc.connect()
     const request = receiveRequest('g', 'orders', {

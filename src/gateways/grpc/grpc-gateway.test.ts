@@ -124,7 +124,7 @@ describe('bad input', () => {
 })
 
 describe('memory', () => {
-  it('is free again after requests of all sizes that arrive in any parts', async (t) => {
+  it('is free again after requests of all sizes that arrive in any parts [sweep]', async (t) => {
     const grpc = await opened(t, { memoryBytesMax: 3 * MIB })
     const bytes = encodeFramed(SendMessageRequest, { messages: [message('orders', 'in parts')] })
     const slow = grpc.client.open('SendMessage')

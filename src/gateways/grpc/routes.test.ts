@@ -45,7 +45,7 @@ describe('the lookups of one client', () => {
     for (const { status } of await grpc.settled(Promise.all(calls))) assertStatus(status, 'OK')
   })
 
-  it('are refused while 4,096 wait on all its connections', async (t) => {
+  it('are refused while 4,096 wait on all its connections [sweep]', async (t) => {
     const grpc = await TestGrpc.open(t)
     grpc.topic('orders')
     delayRoutes(grpc)
@@ -57,7 +57,7 @@ describe('the lookups of one client', () => {
     assertStatus(await statusFor('raw'), 'OK')
   })
 
-  it('get large routes only as fast as it reads them', async (t) => {
+  it('get large routes only as fast as it reads them [sweep]', async (t) => {
     const grpc = await TestGrpc.open(t)
     grpc.topic('orders', 'MIXED', 15_000)
     delayRoutes(grpc)

@@ -161,7 +161,7 @@ describe('partitions over groups', () => {
     assert.equal(await stage.places('a'), 'a0 b0 b1 a1')
   })
 
-  it('can be removed only before the first use, which is recorded when the keeper is back', async (t) => {
+  it('can be removed only before the first use, which is recorded when the keeper is back [sweep]', async (t) => {
     const stage = await Stage.of(t)
     await stage.put('a', 3, 'cluster')
     await stage.put('a', 2, 'cluster')

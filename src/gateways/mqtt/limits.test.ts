@@ -99,7 +99,7 @@ describe('bad input of an MQTT client', () => {
 })
 
 describe('backpressure for MQTT clients', () => {
-  it('lets large messages of many publishers and subscribers take turns', async (t) => {
+  it('lets large messages of many publishers and subscribers take turns [sweep]', async (t) => {
     const mqtt = await TestMqtt.open(t, { memoryBytesMax: 8 * MIB })
     const clients: TestMqttClient[] = []
     while (clients.length < 24) clients.push(await mqtt.subscriber('0'))
@@ -118,7 +118,7 @@ describe('backpressure for MQTT clients', () => {
     assert.deepEqual([mqtt.budget.memory.waitedCount > 0, mqtt.budget.memory.evictedCount], [true, 0])
   })
 
-  it('closes nobody for a fan-out that is larger than the memory', async (t) => {
+  it('closes nobody for a fan-out that is larger than the memory [sweep]', async (t) => {
     const mqtt = await TestMqtt.open(t, { memoryBytesMax: 4 * MIB })
     const clients: TestMqttClient[] = []
     while (clients.length < 150) clients.push(await mqtt.subscriber('a'))
@@ -134,7 +134,7 @@ describe('backpressure for MQTT clients', () => {
     assert.equal(mqtt.budget.memory.evictedCount, 0)
   })
 
-  it('keeps the messages for a subscriber that does not read on the disk', async (t) => {
+  it('keeps the messages for a subscriber that does not read on the disk [sweep]', async (t) => {
     const mqtt = await TestMqtt.open(t)
     const [slow, publisher] = [await mqtt.subscriber('#'), await mqtt.connect()]
     const topics = Array.from({ length: 20 }, (_, index) => `${index}`)
@@ -171,7 +171,7 @@ describe('backpressure for MQTT clients', () => {
     assert.equal(mqtt.counters.waiting, 0)
   })
 
-  it('survives values of $SYS that a full disk cannot queue', async (t) => {
+  it('survives values of $SYS that a full disk cannot queue [sweep]', async (t) => {
     const mqtt = await TestMqtt.open(t, { mqtt: { mqttInFlightMax: 1 } })
     const client = await mqtt.subscriber('a', PERSISTENT)
     client.subscribe('$SYS/#')

@@ -201,7 +201,7 @@ describe('the MQTT gateway', () => {
     await mqtt.expect(client, `publish ${topic} 2`)
   })
 
-  it('writes once to each socket for a burst', async (t) => {
+  it('writes once to each socket for a burst [sweep]', async (t) => {
     const mqtt = await TestMqtt.open(t)
     const accept = t.mock.method(mqtt.gateway, 'accept')
     const [publisher] = [

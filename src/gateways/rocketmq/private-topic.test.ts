@@ -49,7 +49,7 @@ it('no RocketMQ request reads, copies, writes or deletes a stream that is older 
   assert.deepEqual(await gateway.test.bodies(topic), ['secret'])
 })
 
-it('no RocketMQ request reads, copies, writes or deletes the records of queues', async (t) => {
+it('no RocketMQ request reads, copies, writes or deletes the records of queues [sweep]', async (t) => {
   const gateway = await TestGateway.open({ store: { commitLogFileBytes: 65_536 } })
   t.after(() => gateway.close())
   const { broker, clock } = gateway.test

@@ -114,7 +114,7 @@ describe('the rules of JMS, through STOMP', () => {
     })
 
   for (const end of ['DISCONNECT', 'UNSUBSCRIBE', 'a lost connection'])
-    it(`count only the oldest held message as failed after ${end}`, async (t) => {
+    it(`count only the oldest held message as failed after ${end} [sweep]`, async (t) => {
       const stomp = await TestStomp.open(t)
       const sender = await stomp.connect()
       sender.publish('q', 'abc')
@@ -129,7 +129,7 @@ describe('the rules of JMS, through STOMP', () => {
       await stomp.expect(await stomp.subscriber('ActiveMQ.DLQ'), 'a')
     })
 
-  it('drop a reply to a vanished queue, unless it has a receipt or a transaction', async (t) => {
+  it('drop a reply to a vanished queue, unless it has a receipt or a transaction [sweep]', async (t) => {
     const stomp = await TestStomp.open(t)
     for (const [headers, error] of [
       [{ receipt: 'r' }, 'ERROR destination r'],

@@ -40,7 +40,7 @@ describe('a STOMP connection', () => {
     }
   })
 
-  it('needs a valid CONNECT in time', async (t) => {
+  it('needs a valid CONNECT in time [sweep]', async (t) => {
     const stomp = await TestStomp.open(t)
     const silent = await stomp.dial()
     await stomp.connect({ 'client-id': 'c' })
@@ -55,7 +55,7 @@ describe('a STOMP connection', () => {
     await stomp.expect(silent, 'closed')
   })
 
-  it('exchanges heart-beats', async (t) => {
+  it('exchanges heart-beats [sweep]', async (t) => {
     const stomp = await TestStomp.open(t)
     const [client, without] = [await stomp.connect({ 'heart-beat': '10,4000' }), await stomp.connect()]
     assert.equal(client.frames[0]?.headers['heart-beat'], '4000,1000')
@@ -70,7 +70,7 @@ describe('a STOMP connection', () => {
     assert.ok(without.text.endsWith('\0') && !without.isClosed)
   })
 
-  it('has the permissions of its user, also after a change', async (t) => {
+  it('has the permissions of its user, also after a change [sweep]', async (t) => {
     const stomp = await TestStomp.open(t)
     const { users } = stomp.accounts.tables
     const alice = { login: 'alice', passcode: 'a:\\c' }

@@ -195,7 +195,7 @@ describe('a STOMP subscription', () => {
     await stomp.expect(other, ...'defg')
   })
 
-  it('deletes its queue with auto-delete', async (t) => {
+  it('deletes its queue with auto-delete [sweep]', async (t) => {
     const stomp = await TestStomp.open(t)
     await stomp.leave(await stomp.subscriber(Q, { 'auto-delete': 'true' }))
     await stomp.expect(await stomp.subscriber('/amq/queue/q'), 'ERROR destination', 'closed')
@@ -205,7 +205,7 @@ describe('a STOMP subscription', () => {
     ['ActiveMQ', { 'activemq.subscriptionName': 'n' }, { 'client-id': 'c' }],
     ['RabbitMQ', { durable: 'true', 'auto-delete': 'false' }, {}],
   ] as const)
-    it(`is durable until its removal, as in ${dialect}`, async (t) => {
+    it(`is durable until its removal, as in ${dialect} [sweep]`, async (t) => {
       const stomp = await TestStomp.open(t)
       for (const [removal, ...backlog] of [[{}], [order, 'a'], [{}]] as const) {
         const client = await stomp.subscriber(T, order, connect)

@@ -149,7 +149,7 @@ describe('the file of trends', () => {
     return { book, alerts, file: new TrendFile({ disk, dir: '/history', slices, book, alerts }) }
   }
 
-  it('loses only the damaged block, and keeps the previous file on a full disk', async () => {
+  it('loses only the damaged block, and keeps the previous file on a full disk [sweep]', async () => {
     const clock = new VirtualClock(0)
     const disk = new FaultyDisk({ clock })
     const run = <Value>(work: Promise<Value>) => clock.advanceUntilSettled(work, 60_000)

@@ -46,7 +46,7 @@ describe('UniqueKeyMaker', () => {
     assert.equal(new UniqueKeyMaker({ ...origin, ip: '::1' }).next(nowMs).length, 56)
   })
 
-  it('restarts every month, also if the clock is set back', () => {
+  it('restarts every month, also if the clock is set back [sweep]', () => {
     for (const utcOffsetMs of [0, 8 * 3_600_000, -5 * 3_600_000]) {
       const maker = new UniqueKeyMaker({ ...origin, utcOffsetMs })
       for (let day = 0; day < 15_000; day += 3) {

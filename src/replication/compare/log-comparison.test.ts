@@ -94,7 +94,7 @@ describe('the comparison of two logs', () => {
     )
   })
 
-  it('compares the records around damaged blocks without checksums', async () => {
+  it('compares the records around damaged blocks without checksums [sweep]', async () => {
     const { ends, test } = await logOf(usual)
     for (const odd of [3, 21, 50, 90, 100]) {
       const other = await logOf((index) => (index === odd ? 'y'.repeat(1000) : usual()))

@@ -153,7 +153,7 @@ describe('storeTool', () => {
     assert.deepEqual([queue?.topic, queue?.wrongEntries], ['orders', 1])
   })
 
-  it('finds damage in the middle and at the end, as a start does, and keeps all other messages in a rebuild', async () => {
+  it('finds damage in the middle and at the end, as a start does, and keeps all other messages in a rebuild [sweep]', async () => {
     for (const isKilled of [false, true]) {
       for (const index of [0, 20, 49]) {
         const host = await stoppedStore()
@@ -203,7 +203,7 @@ describe('storeTool', () => {
     }
   })
 
-  it('sets a message with a wrong queue or offset aside, and then finds no more errors', async () => {
+  it('sets a message with a wrong queue or offset aside, and then finds no more errors [sweep]', async () => {
     for (const [byte, xor] of [
       [13, 16],
       [15, 1],

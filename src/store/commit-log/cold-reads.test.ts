@@ -82,7 +82,7 @@ for (const [way, hotDistanceBytes] of [
       assert.equal(cost.readBytes, 4 * LOG_BLOCK_BYTES)
     })
 
-    it('does not load a block for each record of many queues that exceed the cache', async (t) => {
+    it('does not load a block for each record of many queues that exceed the cache [sweep]', async (t) => {
       const messages = messagesOf(1280, 4 * KIB, (index) => ['T', index % 32])
       const { readBytes } = await costOf(t, hotDistanceBytes, messages)
       assert.ok(readBytes <= 1280 * (LOG_BLOCK_BYTES / 6), `${readBytes} bytes`)

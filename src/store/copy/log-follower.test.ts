@@ -123,7 +123,7 @@ describe('the log of a member of a Raft group', () => {
     }
   })
 
-  it('refuses large messages while much is not committed, and small ones only later', async () => {
+  it('refuses large messages while much is not committed, and small ones only later [sweep]', async () => {
     const test = new TestStore(testHost(), testSettings({ committedEnd: 0, commitLogFileBytes: 2 ** 26 }))
     const { store } = test
     store.copyRule = { waits: true, isRevocable: true, stored() {} }

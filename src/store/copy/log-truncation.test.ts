@@ -135,7 +135,7 @@ describe('LogTruncation', () => {
     assert.ok(points > 30, `${points} points`)
   })
 
-  it('sets the whole log aside, and remembers that the slave is not complete', async () => {
+  it('sets the whole log aside, and remembers that the slave is not complete [sweep]', async () => {
     const { disk, end } = await prepared('nothing')
     const files = disk.listSync('/store/commitlog').map(Number)
     let points = 0

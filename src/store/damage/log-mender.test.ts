@@ -124,7 +124,7 @@ describe('a replica whose newest checksums are lost', () => {
     }
   })
 
-  it('never disputes an intact record after one flipped bit', async () => {
+  it('never disputes an intact record after one flipped bit [sweep]', async () => {
     const { damaged, starts } = await filled()
     let disputedCount = 0
     for (const [number, start] of starts.entries())

@@ -321,7 +321,7 @@ describe('IndexService', () => {
     assert.ok(synced.length > 6)
   })
 
-  it('restores the saved position after a crash, and takes other messages then', async () => {
+  it('restores the saved position after a crash, and takes other messages then [sweep]', async () => {
     for (const outcome of [
       'kill',
       'lost',

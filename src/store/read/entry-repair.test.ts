@@ -97,7 +97,7 @@ describe('EntryRepair', () => {
     }
   })
 
-  it('repairs the first and last entries of a queue whose older messages have expired', async () => {
+  it('repairs the first and last entries of a queue whose older messages have expired [sweep]', async () => {
     const { disk } = await stopped({})
     const [first = '', second = ''] = disk.listSync('/store/commitlog')
     for (const name of [first, second]) disk.unlinkSync(`/store/commitlog/${name}`)

@@ -104,7 +104,7 @@ describe('a file that is shortened while the store runs', () => {
     [10_000, 220, 207],
     [200_000, 12, 10],
   ] as const)
-    it(`loses only the messages of ${bytes} bytes that the log lacks, also more than the cache holds`, async () => {
+    it(`loses only the messages of ${bytes} bytes that the log lacks, also more than the cache holds [sweep]`, async () => {
       const bodies = Array.from({ length: count }, (_, number) => `${number}`.padEnd(bytes, '.'))
       const read = await shortenedAndRead(bodies, LOG_FILE, bytes * 1.5)
       assert.deepEqual(read, [bodies[0], ...bodies.slice(inFile)])

@@ -142,7 +142,7 @@ describe('Recovery', () => {
     }
   })
 
-  it('treats torn records as damaged ones only if the machine was not rebooted', async () => {
+  it('treats torn records as damaged ones only if the machine was not rebooted [sweep]', async () => {
     const onBoot = (disk: FaultyDisk, bootId: string): TestStore =>
       new TestStore({ ...testHost(disk), bootId }, testSettings())
     const first = onBoot(new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) }), 'first')
@@ -188,7 +188,7 @@ describe('Recovery', () => {
     )
   })
 
-  it('keeps the messages after a damaged record, which keeps its offset, with damage in any byte', async () => {
+  it('keeps the messages after a damaged record, which keeps its offset, with damage in any byte [sweep]', async () => {
     const { test, disk } = opened()
     const at = await send(test, 8)
     await test.host.clock.advance(600)
@@ -458,7 +458,7 @@ describe('Recovery', () => {
     }
   })
 
-  it('adds no message to another queue, with any wrong bit in its place', async () => {
+  it('adds no message to another queue, with any wrong bit in its place [sweep]', async () => {
     const { test, disk } = opened()
     const at: number[] = []
     for (let i = 0; i < 20; i++)
@@ -650,7 +650,7 @@ describe('A start of the store', () => {
     await last.test.store.close()
   })
 
-  it('opens only the queues that are used, however many there are', async () => {
+  it('opens only the queues that are used, however many there are [sweep]', async () => {
     const { test, disk } = opened(new FaultyDisk({ clock: new VirtualClock(TEST_START_MS), record: true }))
     for (let i = 0; i < 200; i++) await test.send({ topic: `Topic${i}`, queueId: i % 3 })
     await test.store.close()

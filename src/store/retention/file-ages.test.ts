@@ -83,7 +83,7 @@ describe('FileAges', () => {
     assert.deepEqual(look(inContainer, files(121, 120), { nowMs: NOW_MS, monoMs: 10 }), [HOUR_MS, 0])
   })
 
-  it('never exceed the real ages if the clock is set at most once between two calls', () => {
+  it('never exceed the real ages if the clock is set at most once between two calls [sweep]', () => {
     const ms = fc.integer({ min: 1, max: 5 * DAY_MS })
     const step = fc.oneof(
       { weight: 4, arbitrary: fc.record({ do: fc.constantFrom('write' as const, 'roll' as const), ms }) },

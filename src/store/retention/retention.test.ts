@@ -237,7 +237,7 @@ describe('Retention', () => {
     await next.store.close()
   })
 
-  it('deletes unexpired files on a nearly full disk, oldest first, until there is space', async () => {
+  it('deletes unexpired files on a nearly full disk, oldest first, until there is space [sweep]', async () => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new MemoryDisk({ clock, capacityBytes: 16 * 1024 * 1024 })
     const warnings: string[] = []

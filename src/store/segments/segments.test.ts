@@ -83,7 +83,7 @@ describe('Segments', () => {
     assert.equal(await test.check(), test.disk.statSync(test.files()[0] as string)?.sizeBytes)
   })
 
-  it('notice a changed byte anywhere, and lose at most its block', async () => {
+  it('notice a changed byte anywhere, and lose at most its block [sweep]', async () => {
     const { records, test } = await filled(14)
     const { bytes, recordBytes } = test.segments.all[0] ?? assert.fail()
     for (let at = 0; at < bytes; at += at < recordBytes ? 199 : 41) {

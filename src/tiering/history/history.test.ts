@@ -71,7 +71,7 @@ for (const [name, runsMax, rounds] of [
       assert.deepEqual([await faultsOf(tier), made.tier.problems], [[], []])
     })
 
-    it('loses the bytes of a deleted topic, and keeps its successor apart', async () => {
+    it('loses the bytes of a deleted topic, and keeps its successor apart [sweep]', async () => {
       let { sent, tier } = await withHistory(runsMax, rounds)
       tier.broker.deletions.deleteTopic('b')
       const again = await tier.send('b', 2, 50)
@@ -118,7 +118,7 @@ describe('a read from the bucket', () => {
     assert.deepEqual([await tier.bodies('a'), segment.isRemote], [sent, true])
   })
 
-  it('joins the blocks of a backlog, and finds a key of a large segment in one request', async () => {
+  it('joins the blocks of a backlog, and finds a key of a large segment in one request [sweep]', async () => {
     const tier = new TestTier({
       store: {
         commitLogFileBytes: 8 * 2 ** 20,
@@ -150,7 +150,7 @@ describe('a read from the bucket', () => {
 })
 
 describe('a broker that stops during an adoption', () => {
-  it('does not change its disk afterwards', async () => {
+  it('does not change its disk afterwards [sweep]', async () => {
     const tier = new TestTier({ tier: { runsMax: 0 }, store: { commitLogFileBytes: 8192 } })
     const { clock, disk } = tier
     let countAtStop: Promise<number> | undefined

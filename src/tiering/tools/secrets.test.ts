@@ -55,7 +55,7 @@ describe('password hashes', () => {
     assert.deepEqual(hashesOf(await tools.start()), NAMES.map(hashOf))
   })
 
-  it('return from tiered storage only with the key', async () => {
+  it('return from tiered storage only with the key [sweep]', async () => {
     const tier = await withDevices()
     checkHidden(tier.bucket)
     const [keyed, keyless] = [new TestTools(tier), new TestTools(tier)]

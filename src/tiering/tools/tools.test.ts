@@ -94,7 +94,7 @@ describe('tier restore', () => {
     )
   })
 
-  it('can be repeated after an interruption at any request', async () => {
+  it('can be repeated after an interruption at any request [sweep]', async () => {
     const { bodies, tier } = await filled()
     await stop(tier)
     const tools = new TestTools(tier)
@@ -109,7 +109,7 @@ describe('tier restore', () => {
     await checkOwner(await tools.start(), bodies)
   })
 
-  it('continues without damaged objects on request, and leaves an intact bucket', async () => {
+  it('continues without damaged objects on request, and leaves an intact bucket [sweep]', async () => {
     const { tier } = await filled()
     await stop(tier)
     const { history, manifest } = await tier.published()
@@ -123,7 +123,7 @@ describe('tier restore', () => {
     assert.deepEqual((await new TestTools(tier).restore()).problems, [])
   })
 
-  it('uses the spare of a lost base, and logs no damage', async () => {
+  it('uses the spare of a lost base, and logs no damage [sweep]', async () => {
     const tier = new TestTier()
     tier.topic('compacted', { 'cleanup.policy': 'compact' })
     const kept = await tier.send('compacted', 10)
@@ -137,7 +137,7 @@ describe('tier restore', () => {
     assert.deepEqual([await next.bodies('compacted'), tier.problems, next.problems], [kept, [], []])
   })
 
-  it('restores the history and the log on request if that spare is lost too', async () => {
+  it('restores the history and the log on request if that spare is lost too [sweep]', async () => {
     const { bodies, tier } = await filled()
     await stop(tier)
     const base = (await tier.published()).manifest.snapshot?.base ?? ''
@@ -190,7 +190,7 @@ describe('tier restore', () => {
 })
 
 describe('tier take-over', () => {
-  it('gives the bucket back to a replaced store, but not to a running or foreign one', async () => {
+  it('gives the bucket back to a replaced store, but not to a running or foreign one [sweep]', async () => {
     const { bodies, tier } = await filled()
     const tools = new TestTools(tier, tier.disk)
     await new TestTools(tier).restore()
@@ -202,7 +202,7 @@ describe('tier take-over', () => {
     await checkOwner(await tools.start(), bodies)
   })
 
-  it('gives up what is newer than a backup only on request', async () => {
+  it('gives up what is newer than a backup only on request [sweep]', async () => {
     const { bodies, tier } = await filled()
     const machine = new TestMachine()
     machine.disk = tier.disk.copy({ clock: machine.clock })
@@ -217,14 +217,14 @@ describe('tier take-over', () => {
     await checkOwner(await tools.start(), bodies)
   })
 
-  it('keeps the old members of a volume that is newer than the store', async () => {
+  it('keeps the old members of a volume that is newer than the store [sweep]', async () => {
     const { copy, tier } = await withVolume()
     const tools = new TestTools(tier, copy.disk)
     await tools.takeOver({ acceptsLoss: true })
     await checkOwner(await tools.start(), copy.bodies)
   })
 
-  it('names what the original has deleted since the copy', async () => {
+  it('names what the original has deleted since the copy [sweep]', async () => {
     const tier = new TestTier()
     await tier.send('gone', 60)
     const { bodies } = await filled(tier)
@@ -255,7 +255,7 @@ describe('tier take-over', () => {
       await checkOwner(await tools.start(), bodies)
     })
 
-  it('keeps the local files of a bucket that was emptied', async () => {
+  it('keeps the local files of a bucket that was emptied [sweep]', async () => {
     const tier = new TestTier({ retention: { fileReservedHours: 9 }, tier: { intervalMs: 20_000 } })
     const bodies = await tier.send('orders', 100)
     await tier.clock.advance(4_000_000)
@@ -269,7 +269,7 @@ describe('tier take-over', () => {
   })
 })
 
-describe('a lost volume', () => {
+describe('a lost volume [sweep]', () => {
   it('is replaced by its owner', async () => {
     const { bodies, tier, volume } = await withVolume()
     lose(tier, volume.object)
@@ -327,7 +327,7 @@ describe('a lost volume', () => {
 })
 
 describe('tier verify', () => {
-  it('finds each missing, short or damaged object, and writes nothing', async () => {
+  it('finds each missing, short or damaged object, and writes nothing [sweep]', async () => {
     const { tier } = await filled()
     await stop(tier)
     const [tools, published] = [new TestTools(tier, tier.disk), await tier.published()]

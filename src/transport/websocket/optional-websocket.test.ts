@@ -49,7 +49,7 @@ describe('OptionalWebSocket', () => {
     assert.deepEqual(seen, { data: 'AGET', written: ['B'], isEnded: true })
   })
 
-  it('reads fragments, control frames and all forms of lengths in chunks of each size', () => {
+  it('reads fragments, control frames and all forms of lengths in chunks of each size [sweep]', () => {
     const input =
       request(
         `Cookie: ${'c'.repeat(600)}\r\nSec-WebSocket-Protocol: x\r\nSec-WebSocket-Protocol: y, chat\r\n`,

@@ -40,14 +40,14 @@ describe('a group that has missed that it is the keeper', () => {
     await until(() => site.isSettled && site.keeper?.name === 'b')
   })
 
-  it('gets it from another group while the former keeper is down', async () => {
+  it('gets it from another group while the former keeper is down [sweep]', async () => {
     const { b, site, until } = await missedHandOver({ c: 'single' })
     await until(() => site.keeper?.name === 'b' && b.system?.refusal === undefined)
   })
 })
 
 describe('a revocation', () => {
-  it('names a Raft leader that is cut off, also when its successor has confirmed it', async () => {
+  it('names a Raft leader that is cut off, also when its successor has confirmed it [sweep]', async () => {
     const { ask, site, world } = await started({ a: 'single', b: 'raft' })
     await world.clock.advance(2000)
     await ask(createUser('alice'))

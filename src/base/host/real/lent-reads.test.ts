@@ -46,7 +46,7 @@ for (const side of ['server', 'client']) {
       assert.ok((await chunk).buffer === (new LentReads().onread.buffer as Buffer).buffer)
     })
 
-    it('stop while the reader pauses again right after each resume', async (t) => {
+    it('stop while the reader pauses again right after each resume [sweep]', async (t) => {
       const { reader, writer } = await endsOf(t, side)
       reader.start(IGNORED)
       writer.write(Buffer.alloc(32 * 1024 * 1024))

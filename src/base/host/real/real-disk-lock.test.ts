@@ -103,7 +103,7 @@ describe('RealDiskLock', () => {
     assert.equal(filesBeside(path).length, OWNER_FILES)
   })
 
-  it('has a socket even if the path of the store is very long', async (t) => {
+  it('has a socket even if the path of the store is very long [sweep]', async (t) => {
     if (!HAS_PROC) return t.skip('no /proc here')
     const root = join(lockPath(t), '..', 'a'.repeat(200))
     fs.mkdirSync(root)

@@ -66,7 +66,7 @@ describe('RealNet', () => {
     assert.equal(buffers.size, 1)
   })
 
-  it('reads once per turn from a connection that always has more', async () => {
+  it('reads once per turn from a connection that always has more [sweep]', async () => {
     const net = new RealNet({ debug() {}, info() {}, warn() {}, error() {} })
     let [received, readsInTurn, mostInTurn] = [0, 0, 0]
     const accepted: Connection[] = []
@@ -89,7 +89,7 @@ describe('RealNet', () => {
     assert.equal(mostInTurn, 1)
   })
 
-  it('stops connecting after the timeout, or when its signal aborts', {
+  it('stops connecting after the timeout, or when its signal aborts [sweep]', {
     skip: process.platform === 'win32',
   }, async (t) => {
     const deaf = spawn(process.execPath, ['--input-type=module', '-e', DEAF])

@@ -218,7 +218,7 @@ describe('WornDisk', () => {
     }
   })
 
-  it('reads what only the page cache has, between units that fail there', async () => {
+  it('reads what only the page cache has, between units that fail there [sweep]', async () => {
     const pages = Array.from({ length: 32 }, (_, page) => page)
     for (let seed = 0; seed < 100; seed++) {
       const random = new SeededRandom(seed)

@@ -122,7 +122,7 @@ it('a popped message survives a power loss that takes its retry or its new invis
   }
 })
 
-it('a lost check point that a full disk has refused is written before the next pop', async () => {
+it('a lost check point that a full disk has refused is written before the next pop [sweep]', async () => {
   const first = await Stage.open('ab', 'plenty')
   await first.one()
   const stage = await first.afterPowerLoss('none')
@@ -144,7 +144,7 @@ it('a pop from very many queues does not pause while it has messages without a r
 
 describe('trims of the revive log', () => {
   for (const isConnected of [true, false])
-    it(`leave a slave that is ${isConnected ? 'behind' : 'away'} the originals of the retries that it lacks`, async () => {
+    it(`leave a slave that is ${isConnected ? 'behind' : 'away'} the originals of the retries that it lacks [sweep]`, async () => {
       const [stage, twin] = [await Stage.open('ab', 'plenty'), await Stage.open('ab', 'plenty')]
       await stage.one()
       await twin.one()
@@ -223,7 +223,7 @@ describe('a pop after a group has gone back', () => {
       assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
     })
 
-  it('survives a power loss if the first delivery was before the start', async () => {
+  it('survives a power loss if the first delivery was before the start [sweep]', async () => {
     const first = await Stage.open('abc', 'plenty')
     await first.drain()
     await first.test.close()
@@ -370,7 +370,7 @@ describe('pops on a nearly full disk', () => {
     assert.equal(await again.drain(), 'ac')
   })
 
-  it('lose nothing as the space changes and the power fails', async () => {
+  it('lose nothing as the space changes and the power fails [sweep]', async () => {
     const all = 'abcdefghijkl'
     for (let seed = 0; seed < 30; seed++) {
       const random = new SeededRandom(seed)

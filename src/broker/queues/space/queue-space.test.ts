@@ -48,7 +48,7 @@ describe('the space of queues', () => {
   })
 
   for (const purged of ['large', 'small'])
-    it(`rewrites segments by their dead bytes, after a purge of the ${purged} messages`, async () => {
+    it(`rewrites segments by their dead bytes, after a purge of the ${purged} messages [sweep]`, async () => {
       const { broker, clock, run, store } = setUp()
       for (let count = 0; count < 400; count++)
         if (count % 10 === 9) publishTo(broker, ['large'], 'x'.repeat(15_000))
@@ -107,7 +107,7 @@ describe('the space of queues', () => {
   })
 
   for (const keeps of [true, false])
-    it(`continues without its consume queues, with ${keeps ? 'some' : 'no'} live messages`, async () => {
+    it(`continues without its consume queues, with ${keeps ? 'some' : 'no'} live messages [sweep]`, async () => {
       const { backlog, broker, check, clock, run } = setUp()
       await backlog.add(broker, clock, 30)
       await sortEarly(run.test)

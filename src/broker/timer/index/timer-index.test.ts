@@ -198,7 +198,7 @@ describe('TimerIndex', () => {
     assert.deepEqual(await taken(index), [0])
   })
 
-  it('loses and repeats no timer through any sequence of freezing, saving, merging and opening', async () => {
+  it('loses and repeats no timer through any sequence of freezing, saving, merging and opening [sweep]', async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant('add' as const), due: fc.integer({ min: 0, max: 50 }) }),
       fc.record({ kind: fc.constant('take' as const), count: fc.integer({ min: 1, max: 10 }) }),

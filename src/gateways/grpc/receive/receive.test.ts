@@ -302,7 +302,7 @@ describe('the receipt of a push consumer', () => {
   }
 
   for (const isFifo of [false, true]) {
-    it(`is renewed, and its handle outlasts a restart (FIFO: ${isFifo})`, async (t) => {
+    it(`is renewed, and its handle outlasts a restart (FIFO: ${isFifo}) [sweep]`, async (t) => {
       const { grpc: before, messages } = await held(t, isFifo)
       for (let minute = 0; minute < 3; minute++) {
         await before.pass(60_000)

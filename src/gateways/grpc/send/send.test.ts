@@ -240,7 +240,7 @@ describe('a transaction', () => {
       source: TransactionSource.SOURCE_CLIENT,
     })
 
-  it('is visible only after its commit, which may follow a restart', async (t) => {
+  it('is visible only after its commit, which may follow a restart [sweep]', async (t) => {
     const before = await opened(t)
     const [first, second] = await before.send(
       message('orders', 'yes', TRANSACTIONAL),

@@ -295,7 +295,7 @@ describe('client quotas', () => {
 })
 
 describe('DescribeLogDirs', () => {
-  it('sums the records of each queue, from memory and from files', async (t) => {
+  it('sums the records of each queue, from memory and from files [sweep]', async (t) => {
     const kafka = await TestKafka.open(t)
     const { test } = kafka
     test.topic('a%b', 3)

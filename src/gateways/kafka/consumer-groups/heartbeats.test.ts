@@ -145,7 +145,7 @@ describe('the consumer protocol', () => {
     assert.equal(kafka.test.broker.clients.consumerGroup(groupId), undefined)
   })
 
-  it('continues a revocation after a move of its slot and a kill of the new coordinator', async (t) => {
+  it('continues a revocation after a move of its slot and a kill of the new coordinator [sweep]', async (t) => {
     const cluster = await TestKafkaCluster.open(t)
     const topics = [{ name: TOPIC, partitionCount: 4, replicationFactor: -1 }]
     await cluster.at('a').ask(CreateTopics, { topics })

@@ -221,7 +221,7 @@ describe('a fetch session', () => {
   })
 
   for (const seed of [1, 2, 3])
-    it(`tells a client all that full fetches do, seed ${seed}`, async (t) => {
+    it(`tells a client all that full fetches do, seed ${seed} [sweep]`, async (t) => {
       const random = new SeededRandom(seed)
       const below = (end: number): number => random.u32() % end
       const { authority, grant } = testUsers('ann')

@@ -153,7 +153,7 @@ describe('Fetch', () => {
     assert.deepEqual((await counts({ partitionMaxBytes: 1 })).sort(), [0, 0, 0, 1])
   })
 
-  it('shares a response that reaches the limit of the broker between the partitions', async (t) => {
+  it('shares a response that reaches the limit of the broker between the partitions [sweep]', async (t) => {
     const kafka = await TestKafka.open(t, LARGE_FILES)
     kafka.test.topic('orders', 6)
     for (let queueId = 0; queueId < 6; queueId++) await fill(kafka, queueId, 128, 8 * KIB)
@@ -163,7 +163,7 @@ describe('Fetch', () => {
     assert.ok(Math.min(...bytes) > 512 * KIB, `${bytes}`)
   })
 
-  it('lets each partition have a record that is larger than all limits', async (t) => {
+  it('lets each partition have a record that is larger than all limits [sweep]', async (t) => {
     const kafka = await TestKafka.open(t, LARGE_FILES)
     kafka.test.topic('orders', 3)
     for (let queueId = 0; queueId < 3; queueId++) await fill(kafka, queueId, 1, 300 * KIB)

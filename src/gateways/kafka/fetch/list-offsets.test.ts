@@ -96,7 +96,7 @@ describe('ListOffsets', () => {
     assert.deepEqual([fetched?.errorCode, fetched?.lastStableOffset], [0, 2])
   })
 
-  it('agrees with a scan while the queue grows and expires, and reads one block for a search', async (t) => {
+  it('agrees with a scan while the queue grows and expires, and reads one block for a search [sweep]', async (t) => {
     const kafka = await TestKafka.open(t, LARGE_FILES)
     const { broker, clock, host } = kafka.test
     kafka.test.topic('orders')

@@ -231,7 +231,7 @@ describe('groups of Kafka clients', () => {
     assert.deepEqual([topics.get('%RETRY%console'), topics.get('%RETRY%made')?.isRetry], [undefined, true])
   })
 
-  it('need permissions for the group and the topic', async (t) => {
+  it('need permissions for the group and the topic [sweep]', async (t) => {
     const allowed = new Set<string>()
     const principal: Principal = {
       ...{ name: 'ann', secret: 'pw', isSuper: false },

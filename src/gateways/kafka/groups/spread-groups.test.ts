@@ -197,7 +197,7 @@ describe('offsets at other broker groups', () => {
     )
   })
 
-  it('make clients try again while their owner is down', async (t) => {
+  it('make clients try again while their owner is down [sweep]', async (t) => {
     const stage = await Stage.open(t)
     await stage.commit(1, 2)
     stage.cluster.crash('b')
@@ -214,7 +214,7 @@ describe('offsets at other broker groups', () => {
   })
 
   for (const name of ['b', 'c'])
-    it(`make clients try again while ${name} has only a part of the catalogue`, async (t) => {
+    it(`make clients try again while ${name} has only a part of the catalogue [sweep]`, async (t) => {
       const stage = await Stage.open(t)
       const { cluster, coordinator, groupId } = stage
       await stage.commit(1, 2)
@@ -253,7 +253,7 @@ describe('offsets at other broker groups', () => {
       assert.deepEqual(await stage.fetch(1), [1])
     })
 
-  it('are not committed by a Raft leader that has lost its ticket and its quorum', async (t) => {
+  it('are not committed by a Raft leader that has lost its ticket and its quorum [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const { broker } = stage.coordinator.test
     await stage.commit(1, 1)
@@ -268,7 +268,7 @@ describe('offsets at other broker groups', () => {
     assert.deepEqual(await stage.fetch(), [1, 1])
   })
 
-  it('are not committed by members that may have read lost records', async (t) => {
+  it('are not committed by members that may have read lost records [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const { cluster } = stage
     await stage.join()
@@ -290,7 +290,7 @@ describe('offsets at other broker groups', () => {
     ['c', 'consumer'],
     ['b', 'custom'],
   ] as const)
-    it(`are not committed by such ${protocol} members after a power loss of ${name} that leaves no trace`, async (t) => {
+    it(`are not committed by such ${protocol} members after a power loss of ${name} that leaves no trace [sweep]`, async (t) => {
       const stage = await Stage.open(t)
       await stage.join(protocol)
       await stage.cluster.restart(name, 'kill')
@@ -305,7 +305,7 @@ describe('offsets at other broker groups', () => {
     ['a', true],
     ['b', false],
   ] as const)
-    it(`are not committed by such members after a move to ${target}${isCutOff ? ' without the owner' : ''}`, async (t) => {
+    it(`are not committed by such members after a move to ${target}${isCutOff ? ' without the owner' : ''} [sweep]`, async (t) => {
       const stage = await Stage.open(t)
       const { cluster } = stage
       await stage.join()
@@ -333,7 +333,7 @@ describe('offsets at other broker groups', () => {
 })
 
 describe('members at another coordinator', () => {
-  it('have their group and their lag at an owner, also after restarts and a move', async (t) => {
+  it('have their group and their lag at an owner, also after restarts and a move [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const { cluster, groupId } = stage
     await stage.join()
@@ -357,7 +357,7 @@ describe('members at another coordinator', () => {
     for (const name of NAMES) assert.equal(cluster.at(name).test.broker.claims.holderOf(groupId), undefined)
   })
 
-  it('have their group also at a broker group that is added, and has none of their topics', async (t) => {
+  it('have their group also at a broker group that is added, and has none of their topics [sweep]', async (t) => {
     const stage = await Stage.open(t)
     await stage.join()
     const { deletions } = (await stage.cluster.add('d')).test.broker
@@ -365,7 +365,7 @@ describe('members at another coordinator', () => {
     assert.throws(() => deletions.deleteGroup(stage.groupId, true), /has Kafka members/)
   })
 
-  it('count for one session after their coordinator has failed', async (t) => {
+  it('count for one session after their coordinator has failed [sweep]', async (t) => {
     const stage = await Stage.open(t)
     await stage.join()
     stage.cluster.crash('c')
@@ -377,7 +377,7 @@ describe('members at another coordinator', () => {
     assert.equal(stage.isClaimed, false)
   })
 
-  it('are refused while an owner has RocketMQ members, whom the tools show', async (t) => {
+  it('are refused while an owner has RocketMQ members, whom the tools show [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const { cluster, groupId, owner } = stage
     owner.consume(groupId, ['T'], 0)
@@ -427,7 +427,7 @@ describe('an unused group with offsets at other broker groups', () => {
     assert.deepEqual(stage.places, [])
   })
 
-  it('is deleted soon if its members have committed nothing', async (t) => {
+  it('is deleted soon if its members have committed nothing [sweep]', async (t) => {
     const stage = await Stage.open(t)
     await stage.join()
     await stage.leave()

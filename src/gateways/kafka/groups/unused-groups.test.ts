@@ -70,7 +70,7 @@ describe('an unused group', () => {
     }
   })
 
-  it('does not expire by a step of the clock', async (t) => {
+  it('does not expire by a step of the clock [sweep]', async (t) => {
     const kafka = await withIdle(t, ['a'])
     kafka.test.clock.setWallMs(kafka.test.clock.nowMs() + 30 * DAY_MS)
     assert.deepEqual(await groupsAfter(kafka, DAY_MS), ['a'])

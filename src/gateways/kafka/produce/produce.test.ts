@@ -207,7 +207,7 @@ describe('Produce', () => {
     assert.equal(broker.counters.put, 0)
   })
 
-  it('needs the permission Pub for the alias of the topic', async (t) => {
+  it('needs the permission Pub for the alias of the topic [sweep]', async (t) => {
     const kafka = await opened(t, {
       authority: {
         principal: (name) => ({
@@ -422,7 +422,7 @@ describe('Produce with large batches', () => {
     )
   })
 
-  it('stores the many batches of one request in several turns', async (t) => {
+  it('stores the many batches of one request in several turns [sweep]', async (t) => {
     const kafka = await opened(t)
     const partitions = numbered(20).map(() => ({ index: 0, records: batchOf(numbered(500)) }))
     const { store } = kafka.test.broker

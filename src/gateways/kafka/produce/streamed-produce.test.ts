@@ -80,7 +80,7 @@ describe('a Produce request above 16 MiB', () => {
     }
   })
 
-  it('is stored in order with the requests around it', async (t) => {
+  it('is stored in order with the requests around it [sweep]', async (t) => {
     const commits: (() => void)[] = []
     const kafka = await opened(t, { barrier: (callback) => commits.push(callback) })
     const small = produceOf('orders', [batchOf(['a'])])
@@ -92,7 +92,7 @@ describe('a Produce request above 16 MiB', () => {
     assert.equal(kafka.budget.memory.usedBytes, 0)
   })
 
-  it('gets an error for an oversized batch, and at a follower for each', async (t) => {
+  it('gets an error for an oversized batch, and at a follower for each [sweep]', async (t) => {
     const kafka = await opened(t)
     const request = produceOf('orders', [oversized(), batchOf(['a'])])
     assert.deepEqual(outcomesOf(await kafka.ask(PRODUCE, request)), [-ErrorCode.MESSAGE_TOO_LARGE, 0])
@@ -103,7 +103,7 @@ describe('a Produce request above 16 MiB', () => {
     )
   })
 
-  it('passes a quota as a whole, or not at all', async (t) => {
+  it('passes a quota as a whole, or not at all [sweep]', async (t) => {
     const kafka = await opened(t)
     kafka.test.broker.quotas.setRules('send topic:orders 1000B/s')
     const first = await kafka.ask(PRODUCE, largeRequest())
@@ -133,7 +133,7 @@ describe('a Produce request above 16 MiB', () => {
     assert.deepEqual(outcomesOf(await kafka.settled(asked)), [-ErrorCode.MESSAGE_TOO_LARGE, 0])
   })
 
-  it('has no response with acks=0, and closes the connection after an error', async (t) => {
+  it('has no response with acks=0, and closes the connection after an error [sweep]', async (t) => {
     const kafka = await opened(t)
     kafka.client.tell(PRODUCE, largeRequest(0))
     assert.deepEqual(outcomesOf(await kafka.ask(PRODUCE, produceOf('orders', [batchOf(['a'])]))), [20])
@@ -141,7 +141,7 @@ describe('a Produce request above 16 MiB', () => {
     await kafka.until(() => kafka.client.isClosed)
   })
 
-  it('may arrive slowly, and frees its memory if its client stalls', async (t) => {
+  it('may arrive slowly, and frees its memory if its client stalls [sweep]', async (t) => {
     const kafka = await opened(t)
     const frame = requestFrame(PRODUCE, produceOf('orders', [batchOf(['a']), oversized()]))
     for (let at = 0; at < 8 * MIB; at += 2 * MIB) {

@@ -76,7 +76,7 @@ describe('a whole batch', () => {
     assert.equal((await kafka.test.bodies(TOPIC)).join(''), 'abc'.repeat(5))
   })
 
-  it('passes the limits of a fetch only as its first one', async (t) => {
+  it('passes the limits of a fetch only as its first one [sweep]', async (t) => {
     const kafka = await opened(t)
     const batch = batchOf(['a', 'b'])
     for (let count = 0; count < 4; count++) await send(kafka, batch)

@@ -118,7 +118,7 @@ describe('the stored form of a record', () => {
     )
   })
 
-  it('keeps the order of many headers', () => {
+  it('keeps the order of many headers [sweep]', () => {
     const headers = Array.from({ length: 700 }, (_, index) => [`h${index}`, index % 7 ? 'v' : null] as const)
     assert.equal(assertKept({ value: 'v', headers }).properties.get('h699'), 'v')
     assertKept({ value: null, headers: Array.from({ length: 40_000 }, () => ['', ''] as const) })
@@ -158,7 +158,7 @@ describe('the record of a message', () => {
       )
   })
 
-  it('has the stored bytes of a body that cannot be decompressed within the limit', () => {
+  it('has the stored bytes of a body that cannot be decompressed within the limit [sweep]', () => {
     for (const body of [Buffer.from('no zlib'), compressBody(Buffer.alloc(PLAIN_BODY_BYTES_MAX + 1), 'zlib')])
       assert.deepEqual(
         fetched({ body, properties: new Map(), sysFlag: COMPRESSION_FLAGS.zlib }),

@@ -224,7 +224,7 @@ describe('the messages of whole batches', () => {
     assert.equal((await read(kafka, 'whole', 32)).map(({ body }) => body).join(''), 'abcfg')
   })
 
-  it('are the same in segments', async (t) => {
+  it('are the same in segments [sweep]', async (t) => {
     const kafka = await opened(t)
     await fill(kafka, 4)
     const messages = await read(kafka, 'whole', 32)
@@ -274,7 +274,7 @@ describe('the messages of whole batches', () => {
     }
   })
 
-  it('have positions if they are highly compressed, and are unpacked outside the read', async (t) => {
+  it('have positions if they are highly compressed, and are unpacked outside the read [sweep]', async (t) => {
     const kafka = await opened(t)
     const values = Array.from({ length: 5000 }, () => 'x'.repeat(300))
     await send(
@@ -312,7 +312,7 @@ describe('the messages of whole batches', () => {
     }
   })
 
-  it('keep their keys and their age in a segment that begins within their batch', async (t) => {
+  it('keep their keys and their age in a segment that begins within their batch [sweep]', async (t) => {
     const kafka = await opened(t)
     const { store, topicRetention } = kafka.test.broker
     await send(kafka, 'whole', batchOf(['a', 'b', 'c'].map((value) => ({ key: 'k', value }))))

@@ -285,7 +285,7 @@ describe('a share group after a crash', () => {
       assert.equal(offsetOf(stage.kafka), first)
     })
 
-  it('has followed a rewind only when that was stored', async (t) => {
+  it('has followed a rewind only when that was stored [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const topics = [{ name: 'in', partitions: [{ partition: 0, offset: 8 }] }]
     await stage.kafka.ask(AlterShareGroupOffsets, { groupId: SHARE_GROUP, topics })

@@ -39,7 +39,7 @@ describe('a share group', () => {
       }
   })
 
-  it('counts its partitions against the memory of all groups', async (t) => {
+  it('counts its partitions against the memory of all groups [sweep]', async (t) => {
     const kafka = await TestKafka.open(t)
     kafka.test.topic('wide', 65_536)
     const codes = new Set<number>()
@@ -114,7 +114,7 @@ describe('a share group', () => {
     assert.equal(kafka.test.broker.claims.holderOf(groupId), undefined)
   })
 
-  it('keeps its offsets while it is unused', async (t) => {
+  it('keeps its offsets while it is unused [sweep]', async (t) => {
     const { kafka } = await Stage.open(t)
     const topics = [{ name: 'in', partitions: [{ offset: 3 }] }]
     kafka.settings.kafkaGroupRetentionMs = 0
@@ -226,7 +226,7 @@ describe('a share group', () => {
 })
 
 describe('a call that describes groups', () => {
-  it('takes more of them than a controller takes items, as kafka-consumer-groups.sh --all-groups needs', async (t) => {
+  it('takes more of them than a controller takes items, as kafka-consumer-groups.sh --all-groups needs [sweep]', async (t) => {
     const kafka = await TestKafka.open(t)
     const request = { groups: Array.from({ length: 10_001 }, (_, index) => `g${index}`) }
     for (const { groups } of [

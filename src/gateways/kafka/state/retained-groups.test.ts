@@ -44,7 +44,7 @@ describe('records that outlive their log files', () => {
     assert.deepEqual([span?.minTimeStamp, span?.delayTime], [firstMs, kept.clock.nowMs() - firstMs - 1000])
   })
 
-  it('count as unread for a group of Kafka, and as missed for one of RocketMQ, until the settings are adopted', async () => {
+  it('count as unread for a group of Kafka, and as missed for one of RocketMQ, until the settings are adopted [sweep]', async () => {
     const kept = new TestRetention({ features: [kafkaState] })
     const { groups, offsets } = kept.broker
     const { kafkaGroups, kafkaOffsets } = kept.broker.feature(kafkaState)

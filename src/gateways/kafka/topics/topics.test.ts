@@ -51,7 +51,7 @@ describe('topics of Kafka clients', () => {
     assert.equal(kafka.test.broker.topics.get(name)?.isSystem, false, 'RocketMQ clients keep their topic')
   })
 
-  it('take and show settings as Kafka before 4.0 does', async (t) => {
+  it('take and show settings as Kafka before 4.0 does [sweep]', async (t) => {
     const kafka = await TestKafka.open(t)
     await create(kafka, 'old', {}, { 'message.format.version': '2.8-IV1' })
     const request = { resources: [{ type: ResourceType.TOPIC, name: 'old' }] }

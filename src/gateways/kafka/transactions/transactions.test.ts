@@ -55,7 +55,7 @@ describe('Producer ids', () => {
 })
 
 describe('Kafka transactions', () => {
-  it('log a refusal, unless the client only has to find its coordinator', async (t) => {
+  it('log a refusal, unless the client only has to find its coordinator [sweep]', async (t) => {
     const { cluster, id, producer } = await BranchStage.open(t)
     const other = cluster.at('a')
     const logs = new Set([other, cluster.at('b')].map(({ test }) => test.host.log))
@@ -509,7 +509,7 @@ describe('Kafka transactions after a crash', () => {
       await stage.expect(['c'], 4)
     })
 
-  it('lead librdkafka to a new id after a loss, also if its transaction has only offsets', async (t) => {
+  it('lead librdkafka to a new id after a loss, also if its transaction has only offsets [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await commit(producer, 'a', 3)
@@ -532,7 +532,7 @@ describe('Kafka transactions after a crash', () => {
     await stage.expect(['a', 'b'], 4)
   })
 
-  it('keep nothing of a commit whose write has failed, and take its repetition', async (t) => {
+  it('keep nothing of a commit whose write has failed, and take its repetition [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await fill(producer, 'a', 3)

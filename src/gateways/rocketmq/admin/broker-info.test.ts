@@ -186,7 +186,7 @@ describe('brokerInfoHandlers', () => {
     assert.deepEqual([unknown.code, unknown.remark], [ResponseCode.SYSTEM_ERROR, '7@orders is not exist!'])
   })
 
-  it('deletes expired files on request', async (t) => {
+  it('deletes expired files on request [sweep]', async (t) => {
     const retention = { ...testSettings().retention, fileReservedHours: 1 }
     const { family, test } = setUp(t, { retention })
     for (let i = 0; i < 100; i++) await test.send({ topic: 'orders', body: 'x'.repeat(200) })

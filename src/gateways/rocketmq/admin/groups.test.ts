@@ -46,7 +46,7 @@ describe('groupHandlers', () => {
     )
   })
 
-  it('reports an invalid configuration', async (t) => {
+  it('reports an invalid configuration [sweep]', async (t) => {
     const { family, test } = setUp(t)
     const faults: [Partial<SubscriptionGroupConfig>, RegExp][] = [
       [{ groupName: 'a b' }, /^invalid group name/],
@@ -67,7 +67,7 @@ describe('groupHandlers', () => {
     assert.equal(test.broker.groups.get('good'), undefined)
   })
 
-  it('creates several groups', async (t) => {
+  it('creates several groups [sweep]', async (t) => {
     const { family } = setUp(t)
     const body = encodeSubscriptionGroupList([subscriptionGroupConfig('one'), subscriptionGroupConfig('two')])
     await ask(family, RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, { body })

@@ -130,7 +130,7 @@ describe('messageHandlers', () => {
     assert.deepEqual(await found(family, { key: 'k', maxNum: '-1' }), [])
   })
 
-  it('returns only messages within the requested time', async (t) => {
+  it('returns only messages within the requested time [sweep]', async (t) => {
     const { family, test } = setUp(t)
     const startMs = test.clock.nowMs()
     for (let i = 0; i < 4; i++) {
@@ -141,7 +141,7 @@ describe('messageHandlers', () => {
     assert.deepEqual(await found(family, { key: 'k', ...between }), ['m1', 'm2'])
   })
 
-  it('returns an error if it finds nothing or there is no index', async (t) => {
+  it('returns an error if it finds nothing or there is no index [sweep]', async (t) => {
     const { family } = setUp(t)
     const reply = await query(family, { key: 'nope' })
     assert.deepEqual(reply, {

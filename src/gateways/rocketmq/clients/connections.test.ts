@@ -153,7 +153,7 @@ describe('connectionHandlers', () => {
     assert.deepEqual({ ...command.extFields }, { jstackEnable: 'false', ...fields })
   })
 
-  it('returns an error if the client is not connected or does not respond', async (t) => {
+  it('returns an error if the client is not connected or does not respond [sweep]', async (t) => {
     const { clients, family, test } = setUp(t)
     test.consume('billing', ['orders'], 7)
     for (const [consumerGroup, clientId] of [
@@ -179,7 +179,7 @@ describe('connectionHandlers', () => {
     }
   })
 
-  it('lets a client consume one message, and sends the message with the request', async (t) => {
+  it('lets a client consume one message, and sends the message with the request [sweep]', async (t) => {
     const { clients, family, test } = setUp(t)
     test.topic('orders')
     test.broker.groups.forUse('billing')
@@ -200,7 +200,7 @@ describe('connectionHandlers', () => {
     assert.equal(reply.code, ResponseCode.SYSTEM_ERROR)
   })
 
-  it('requests the offsets of one client of a group, or all', async (t) => {
+  it('requests the offsets of one client of a group, or all [sweep]', async (t) => {
     const { clients, family, test } = setUp(t)
     for (const id of [1, 2, 3]) test.consume('billing', ['orders'], id)
     const queue = { topic: 'orders', brokerName: 'broker-a', queueId: 0 }

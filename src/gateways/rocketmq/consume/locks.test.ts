@@ -177,7 +177,7 @@ describe('queues that are consumed in order', () => {
     assert.equal(await young.lock(), true)
   })
 
-  it('can be locked before the first heartbeat of a client, for example by a new broker', async (t) => {
+  it('can be locked before the first heartbeat of a client, for example by a new broker [sweep]', async (t) => {
     const gateway = await TestGateway.open()
     t.after(() => gateway.close())
     gateway.test.topic('orders', 1)
@@ -187,7 +187,7 @@ describe('queues that are consumed in order', () => {
     assert.equal(await late.lock(), false)
   })
 
-  it('accept commits of tools, and of all clients while they are not locked', async (t) => {
+  it('accept commits of tools, and of all clients while they are not locked [sweep]', async (t) => {
     const { gateway, old, young } = await setUp(t)
     assert.equal(await young.commit(1), ResponseCode.SUCCESS, 'consumers without ordering (issue #2837)')
     await old.lock()
@@ -196,7 +196,7 @@ describe('queues that are consumed in order', () => {
     assert.equal(gateway.test.broker.offsets.find(GROUP, 'orders')?.get(0), 8)
   })
 
-  it('reject lower offsets from a connection without heartbeat, unless it holds the lock', async (t) => {
+  it('reject lower offsets from a connection without heartbeat, unless it holds the lock [sweep]', async (t) => {
     const { gateway, young } = await setUp(t)
     await young.lock()
     assert.equal(await young.commit(6), ResponseCode.SUCCESS)

@@ -279,7 +279,7 @@ describe('a Deny on a topic', () => {
   })
 })
 
-describe('a waiting request', () => {
+describe('a waiting request [sweep]', () => {
   const changes: Record<string, (site: Site) => unknown> = {
     'topic is denied': ({ grant }) => grant('ann', 'Deny Sub Topic:payroll'),
     'group is denied': ({ grant }) => grant('ann', 'Deny Sub Group:g'),

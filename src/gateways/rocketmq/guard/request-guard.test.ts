@@ -235,7 +235,7 @@ describe('the rights to requests', () => {
     assert.deepEqual([mayLock('mine'), mayLock('other')], [true, false])
   })
 
-  it('R25: exist only for the codes of RocketMQ, among all 65,536 and those of pop', () => {
+  it('R25: exist only for the codes of RocketMQ, among all 65,536 and those of pop [sweep]', () => {
     const known = new Set<number>(Object.values(RequestCode))
     const wide = Array.from({ length: 300 }, (_, index) => 200_000 + index)
     for (const code of [...Array(65_536).keys(), ...wide, -1, 2 ** 31 - 1]) {
@@ -264,7 +264,7 @@ describe('the rights to requests', () => {
     }
   })
 
-  it('G21: are decided by the table for every code and every kind of user (R25, issue apache/rocketmq#5970)', () => {
+  it('G21: are decided by the table for every code and every kind of user (R25, issue apache/rocketmq#5970) [sweep]', () => {
     const allowed: Record<string, RequestCodeName[]> = {
       reader: [],
       writer: [],

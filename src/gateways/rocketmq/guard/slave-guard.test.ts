@@ -59,7 +59,7 @@ describe('SlaveGuard', () => {
     }
   })
 
-  it('lets clients query offsets once it has copied its master', async (t) => {
+  it('lets clients query offsets once it has copied its master [sweep]', async (t) => {
     const ask = await connectToSlave(t, false)
     const queue = { topic: 'broker-a', queueId: '0' }
     const early = await ask(RequestCode.QUERY_CONSUMER_OFFSET, { ...queue, consumerGroup: 'g' })

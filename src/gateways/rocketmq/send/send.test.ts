@@ -94,7 +94,7 @@ describe('sends through the RocketMQ gateway', () => {
     }
   })
 
-  it('return the ids of all messages of a batch, and the offset of the first', async (t) => {
+  it('return the ids of all messages of a batch, and the offset of the first [sweep]', async (t) => {
     const gateway = await TestGateway.open()
     t.after(() => gateway.close())
     gateway.test.topic('orders')
@@ -107,7 +107,7 @@ describe('sends through the RocketMQ gateway', () => {
     assert.deepEqual(await gateway.test.bodies('orders', 1), ['m0', 'm1', 'm2'])
   })
 
-  it('are batches with any request code if their field batch is true', async (t) => {
+  it('are batches with any request code if their field batch is true [sweep]', async (t) => {
     const gateway = await TestGateway.open()
     t.after(() => gateway.close())
     gateway.test.topic('orders')
@@ -215,7 +215,7 @@ describe('sends through the RocketMQ gateway', () => {
     assert.deepEqual(await gateway.test.bodies('orders', 1), ['a', 'b', 'c'])
   })
 
-  it('keep their order behind a large batch, which is found by its keys', async (t) => {
+  it('keep their order behind a large batch, which is found by its keys [sweep]', async (t) => {
     const index = { slotCount: 1000, entryCount: 100_000 }
     const gateway = await TestGateway.open({ store: { commitLogFileBytes: 4 << 20, index } })
     t.after(() => gateway.close())

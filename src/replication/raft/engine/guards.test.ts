@@ -176,7 +176,7 @@ describe('the later fixes of raft-rs', () => {
     assert.equal(group.node(2).applicable, 5)
   })
 
-  it('530: a change behind many entries that are not applied keeps a node from campaigning', () => {
+  it('530: a change behind many entries that are not applied keeps a node from campaigning [sweep]', () => {
     const group = TestGroup.led({ messageBytesMax: 100 })
     const second = group.node(2)
     second.isApplyStalled = true

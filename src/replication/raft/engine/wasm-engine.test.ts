@@ -324,7 +324,7 @@ describe('the engine', () => {
     assert.deepEqual(appliedOf(group), [3, 3, 3])
   })
 
-  it('repeats a run with the same seed', () => {
+  it('repeats a run with the same seed [sweep]', () => {
     assert.equal(runChaos(1).trace, runChaos(1).trace)
     const traceOf = (seed: number) => {
       const group = new TestGroup({ seed })

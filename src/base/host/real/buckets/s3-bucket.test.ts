@@ -172,7 +172,7 @@ describe('A bucket on an S3 server', () => {
       await assert.rejects(testBucket(t, await mockServer(t, reply(200, text))).list(''), BucketError)
   })
 
-  it('gives up on a silent server, also with requests that wait for a connection', async (t) => {
+  it('gives up on a silent server, also with requests that wait for a connection [sweep]', async (t) => {
     const [mock, clock] = [await mockServer(t, silence), new VirtualClock(0)]
     const bucket = testBucket(t, mock, { clock })
     const calls = Array.from({ length: 140 }, () =>

@@ -86,7 +86,7 @@ describe('a Kafka transaction across groups', () => {
     for (const owner of OWNERS) assert.equal(await showsCommit(owner), true)
   })
 
-  it('has producer ids that no other group gives out', async (t) => {
+  it('has producer ids that no other group gives out [sweep]', async (t) => {
     const { cluster } = await BranchStage.open(t)
     const ids = OWNERS.map((owner) => cluster.stateOf(owner)).flatMap(({ peers, producerIds }) =>
       Array.from({ length: 3000 }, () => producerIds.take(peers)),
@@ -131,7 +131,7 @@ describe('a Kafka transaction across groups', () => {
     assert.equal(await stage.producer.init(), NONE)
   })
 
-  it('logs no warning if the last commit is settled during its votes', async (t) => {
+  it('logs no warning if the last commit is settled during its votes [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const { cluster } = stage
     const warn = t.mock.method(cluster.at('b').test.host.log, 'warn')
@@ -180,7 +180,7 @@ describe('a Kafka transaction across groups', () => {
       await stage.expect(['two'], 2)
     })
 
-  it('gets a new producer id if a participant has lost the aborted one before it', async (t) => {
+  it('gets a new producer id if a participant has lost the aborted one before it [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const { cluster, producer } = stage
     await stage.commit('one', 1)
@@ -193,7 +193,7 @@ describe('a Kafka transaction across groups', () => {
     await stage.expect(['one', 'three'], 3)
   })
 
-  it('keeps its producer id in the epoch after a branch that a promoted slave has spared', async (t) => {
+  it('keeps its producer id in the epoch after a branch that a promoted slave has spared [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.fill('one', 1)
     const { producerIds, producerTransactions } = stage.cluster.stateOf('c')
@@ -203,7 +203,7 @@ describe('a Kafka transaction across groups', () => {
     await stage.expect(['two'], 2)
   })
 
-  it('ends the branches that its coordinator has lost', async (t) => {
+  it('ends the branches that its coordinator has lost [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.fill('one', 1)
     lose(stage, [PREPARE], 'response')
@@ -213,7 +213,7 @@ describe('a Kafka transaction across groups', () => {
   })
 
   for (const lost of [[], [END], [END, ASK], [END, SETTLE]])
-    it(`stays committed after a power loss of all, without the calls [${lost.map(({ code }) => code)}]`, async (t) => {
+    it(`stays committed after a power loss of all, without the calls [${lost.map(({ code }) => code)}] [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       await stage.commit('one', 1)
       await stage.fill('two', 2)
@@ -225,7 +225,7 @@ describe('a Kafka transaction across groups', () => {
       await stage.expect(['one', 'two'], 2, 3000)
     })
 
-  it('is durable at its response with SYNC_FLUSH', async (t) => {
+  it('is durable at its response with SYNC_FLUSH [sweep]', async (t) => {
     const stage = await BranchStage.open(t, { store: { flushDiskType: 'SYNC_FLUSH' } })
     lose(stage, [SECURE, END])
     await stage.commit('one', 1)
@@ -234,7 +234,7 @@ describe('a Kafka transaction across groups', () => {
   })
 
   for (const owner of OWNERS)
-    it(`is lost only as a whole if ${owner} loses power between the response and the syncs`, async (t) => {
+    it(`is lost only as a whole if ${owner} loses power between the response and the syncs [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       lose(stage, [SECURE])
       await stage.commit('one', 1)
@@ -244,7 +244,7 @@ describe('a Kafka transaction across groups', () => {
       assert.equal(await stage.producer.add('out', [1]), UNKNOWN_PRODUCER_ID)
     })
 
-  it('is not aborted after its response by a timeout, a successor, a move or a kill', async (t) => {
+  it('is not aborted after its response by a timeout, a successor, a move or a kill [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     lose(stage, [SECURE])
     await stage.commit('one', 1)
@@ -257,7 +257,7 @@ describe('a Kafka transaction across groups', () => {
     await stage.expect(['one'], 1, 5000)
   })
 
-  it('commits while the disks of its groups are full', async (t) => {
+  it('commits while the disks of its groups are full [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.fill('one', 1)
     for (const owner of OWNERS) await squeeze(stage.cluster.at(owner).test, 500_000)
@@ -265,7 +265,7 @@ describe('a Kafka transaction across groups', () => {
     await stage.expect(['one'], 1)
   })
 
-  it('writes nothing at other groups while the disk of its coordinator is full', async (t) => {
+  it('writes nothing at other groups while the disk of its coordinator is full [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.commit('one', 1)
     await stage.expect(['one'], 1, 3000)
@@ -280,7 +280,7 @@ describe('a Kafka transaction across groups', () => {
     assert.equal(await stage.producer.end(false), NONE)
   })
 
-  it('drops the offsets of a topic that is deleted after the vote', async (t) => {
+  it('drops the offsets of a topic that is deleted after the vote [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     lose(stage, [SECURE])
     await stage.commit('one', 1)
@@ -290,7 +290,7 @@ describe('a Kafka transaction across groups', () => {
   })
 
   for (const removed of ['b', 'c'])
-    it(`is aborted when ${removed} is removed before the commit`, async (t) => {
+    it(`is aborted when ${removed} is removed before the commit [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       const { cluster, producer } = stage
       await stage.fill('one', 1)
@@ -307,7 +307,7 @@ describe('a Kafka transaction across groups', () => {
       assert.equal(await producer.init(), NONE)
     })
 
-  it('refuses offsets if a generation has begun while they were on their way', async (t) => {
+  it('refuses offsets if a generation has begun while they were on their way [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const { cluster, group, producer } = stage
     const member = cluster.at('c')
@@ -328,7 +328,7 @@ describe('a Kafka transaction across groups', () => {
     assert.equal(await commit(), ErrorCode.ILLEGAL_GENERATION)
   })
 
-  it('times out without its coordinator only before the vote', async (t) => {
+  it('times out without its coordinator only before the vote [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const { cluster } = stage
     await stage.fill('one', 1)
@@ -345,7 +345,7 @@ describe('a Kafka transaction across groups', () => {
 
 describe('a Kafka transaction across groups, with late calls and moves', () => {
   for (const call of [EXTEND, OFFSETS, PREPARE, END])
-    it(`ignores call ${call.code} of an earlier transaction`, async (t) => {
+    it(`ignores call ${call.code} of an earlier transaction [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       const { group, producer } = stage
       const deliver = hold(stage, call)
@@ -367,7 +367,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
     })
 
   for (const lostCount of [0, 2])
-    it(`keeps its last offsets when a failed call arrives late, after ${lostCount} lost responses`, async (t) => {
+    it(`keeps its last offsets when a failed call arrives late, after ${lostCount} lost responses [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       const commitOffset = (offset: number) => stage.producer.commitOffset(stage.group, 'in', offset)
       await stage.fill('one', 1)
@@ -392,7 +392,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
     await stage.expect(['one', 'two'], 2)
   })
 
-  it('stays open while its coordinator moves, and takes undelivered commits along', async (t) => {
+  it('stays open while its coordinator moves, and takes undelivered commits along [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.fill('one', 1)
     for (const target of ['a', 'b', 'c']) {
@@ -411,7 +411,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
   })
 
   for (const owner of ['b', 'c'])
-    it(`does not forget a loss at ${owner} when its coordinator moves from b to c`, async (t) => {
+    it(`does not forget a loss at ${owner} when its coordinator moves from b to c [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       await stage.fill('one', 1)
       await stage.cluster.restart(owner, 'lost')
@@ -425,7 +425,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
     [0, true],
     [2, true],
   ] as const)
-    it(`fences ${isCommit ? 'a commit' : 'an addition'} after a timeout at ${OWNERS[partition]} during a move to c`, async (t) => {
+    it(`fences ${isCommit ? 'a commit' : 'an addition'} after a timeout at ${OWNERS[partition]} during a move to c [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       const { cluster, id, producer } = stage
       await producer.add('out', [partition])
@@ -445,7 +445,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
       await stage.expect(['two'], 2)
     })
 
-  it('commits after its coordinator has moved away from a full disk', async (t) => {
+  it('commits after its coordinator has moved away from a full disk [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     await stage.fill('one', 1)
     await squeeze(stage.cluster.at('b').test, 500_000)
@@ -455,7 +455,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
     await stage.expect(['one'], 1)
   })
 
-  it('is not aborted by a participant that starts with a part of the catalogue', async (t) => {
+  it('is not aborted by a participant that starts with a part of the catalogue [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const { cluster } = stage
     lose(stage, [END, ASK, SETTLE])
@@ -482,7 +482,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
     broker.replication = undefined
   })
 
-  it('keeps a producer fenced whose id is from an earlier coordinator', async (t) => {
+  it('keeps a producer fenced whose id is from an earlier coordinator [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const { cluster, id, producer } = stage
     await stage.commit('one', 1)
@@ -498,7 +498,7 @@ describe('a Kafka transaction across groups, with late calls and moves', () => {
     assert.equal(await stage.repeated(() => producer.init()), ErrorCode.PRODUCER_FENCED)
   })
 
-  it('keeps a vote when the rows of a cancelled move arrive late', async (t) => {
+  it('keeps a vote when the rows of a cancelled move arrive late [sweep]', async (t) => {
     const stage = await BranchStage.open(t)
     const [source, target] = ['b', 'c'].map((owner) =>
       stage.cluster.stateOf(owner).slots.cargos.get('transactions'),

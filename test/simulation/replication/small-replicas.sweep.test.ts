@@ -87,7 +87,7 @@ for (const shape of ['pair', 'group'] as const) {
       await site.expectOrders(second, 4)
     })
 
-    it('prevents the move of carried records, and otherwise keeps them until it copies the store [sweep]', async () => {
+    it('prevents the move of carried records, and otherwise keeps them until it copies the store', async () => {
       const site = await Site.begin(shape, 4)
       const { first, machines, second } = site
       const others = machines.filter((machine) => machine !== second)
