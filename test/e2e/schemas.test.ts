@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { describe, it } from 'node:test'
 import { promisify } from 'node:util'
+import { eventually } from '../harness/eventually.ts'
 import { REGISTRY_SECRET, startRegistry } from '../harness/schema-registry.ts'
 import { SCHEMA_TOPIC, sendEncoded } from '../harness/schema-user.ts'
 import { FREE_PORTS, MAIN, ServerProcess } from '../harness/server-process.ts'
@@ -30,7 +31,11 @@ describe('schemasFile', () => {
       assert.equal(response.status, 200, text)
       return JSON.parse(text).rows
     }
-    const [order, payment, redirected] = await rowsOf(`message/browse?topic=${SCHEMA_TOPIC}&oldestFirst=true`)
+    // a page ends early if loading the schemas takes long
+    const [order, payment, redirected] = await eventually(async () => {
+      const rows = await rowsOf(`message/browse?topic=${SCHEMA_TOPIC}&oldestFirst=true`)
+      return rows.length === 3 && rows
+    })
     assert.deepEqual([order?.decodedKey?.value, order?.decodedBody?.value], ['c-2', ORDER])
     assert.equal(order?.bodyBase64, recorded('order').toString('base64'))
     assert.deepEqual(payment?.decodedBody?.value, PAYMENT)
