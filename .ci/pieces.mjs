@@ -19,6 +19,7 @@ export const pieces = [
   npm('packed-full', 'test:packed'),
   suite('deploy-full', 'test:deploy'),
   suite('browser-full', 'test:browser'),
+  { ...npm('release', 'release -- --check'), hasNoTests: true },
   suite('soak', 'bench -- soak'),
   suite('node24', 'test'),
   { ...npm('node26', 'test'), node: 26 },
@@ -56,6 +57,7 @@ export const pieces = [
   suite('mcp', 'test:mcp'),
   suite('terminal', 'test:terminal'),
 
+  background(npm('engine-full', 'test:faults -- engine')),
   ...['store', 'replication', 'cluster', 'raft', 'kafka', 'spread', 'grpc', 'retention'].map((part) =>
     simulation(part),
   ),

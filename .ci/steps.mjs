@@ -51,7 +51,11 @@ export const stages = [
     [
       // compiles the server for `tiering` on a new machine
       background({ ...npm('versitygw', 'test:tiering -- --install'), hasNoTests: true }),
-      background(npm('engine', 'test:faults -- engine')),
+      unlessPassed(
+        'engine-full',
+        ['engine', 'scripts/engine*', 'src/replication/raft/engine', 'test/engine'],
+        background(npm('engine', 'test:faults -- engine')),
+      ),
     ],
   ],
   [[slow({ name: 'test', command: 'npm test' })]],
