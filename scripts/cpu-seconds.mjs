@@ -1,8 +1,11 @@
 import { readFileSync } from 'node:fs'
 
+// taken before a test can mock it
+const { cpuUsage } = process
+
 /** The CPU time of this process. On Linux, it includes the child processes that have ended. */
 export function cpuSeconds() {
-  const { system, user } = process.cpuUsage()
+  const { system, user } = cpuUsage()
   const own = (system + user) / 1e6
   if (process.platform !== 'linux') return own
   // cutime and cstime of proc(5), in hundredths of a second
