@@ -92,7 +92,7 @@ describe('a backup', () => {
   })
 
   for (const isDuring of [false, true])
-    it(`follows a log that is cut and written again ${isDuring ? 'during it' : 'after the last one'}`, async () => {
+    it(`follows a log that is cut and written again ${isDuring ? 'during it' : 'after the last one'} [sweep]`, async () => {
       const { bodies, machine } = await withMessages(3)
       const lost = await sendMore(machine, 'lost', 30)
       let others: string[] = []
@@ -179,7 +179,7 @@ describe('a backup', () => {
     assert.ok(new Set(copiedBytes).size > 3, 'the next backup copies less after a later crash')
   })
 
-  it('makes room on a full disk if it has to keep fewer backups', async () => {
+  it('makes room on a full disk if it has to keep fewer backups [sweep]', async () => {
     const { machine } = await withMessages(3)
     for (const stem of ['a', 'b', 'c']) {
       await sendMore(machine, stem, 1)
@@ -303,7 +303,7 @@ describe('a backup', () => {
 })
 
 describe('a damaged backup', () => {
-  it('is reported with the place, restored only on request, and repaired by the next one', async () => {
+  it('is reported with the place, restored only on request, and repaired by the next one [sweep]', async () => {
     const { bodies, machine } = await withMessages(25)
     const [, piece] = piecesIn((await machine.backup()).manifest)
     const path = machine.folder.pathOf(piece as Piece)

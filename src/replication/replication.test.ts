@@ -237,7 +237,7 @@ describe('a master that waits for a slave', () => {
     assert.deepEqual(await test.bodies('orders'), ['body'])
   })
 
-  it('counts a slave once that connects again before its former connection is closed', async () => {
+  it('counts a slave once that connects again before its former connection is closed [sweep]', async () => {
     const group = new TestGroup()
     const { test } = await group.master({ copiesNeeded: 3, slaveTimeoutMs: 20_000 })
     const { test: copy, disk } = group.slave()

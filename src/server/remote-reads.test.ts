@@ -51,7 +51,7 @@ describe('Kafka clients of remote records', () => {
       assert.deepEqual(await counts([1, 0, 1], 0), [0, 1, 0])
     })
 
-  it('read committed records across the gaps of markers, and find the end of an epoch', async (t) => {
+  it('read committed records across the gaps of markers, and find the end of an epoch [sweep]', async (t) => {
     let tier = newTier()
     tier.topic(topic)
     const leaderEpoch = tier.broker.history.epoch
@@ -216,7 +216,7 @@ describe('RocketMQ clients of remote messages', () => {
       assert.equal(code, ResponseCode.SUCCESS, remark)
     })
 
-  it('get the local results of a key, and learn what was not searched', async (t) => {
+  it('get the local results of a key, and learn what was not searched [sweep]', async (t) => {
     const { tier, ask } = await open(t)
     await tier.test.send({ topic, body: 'local', properties: { KEYS: query.key } })
     tier.setOutage(true)

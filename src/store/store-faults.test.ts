@@ -459,7 +459,7 @@ describe('MessageStore whose disk fails to sync', () => {
     assert.deepEqual(await bodiesAfter(afterPowerLoss(disk), test.store.settings), bodies)
   })
 
-  it('finds all keys after a failed sync of the index and a power loss', async () => {
+  it('finds all keys after a failed sync of the index and a power loss [sweep]', async () => {
     const { test, disk } = opened({ index: { slotCount: 50, entryCount: 1000 } })
     const bodies = await send(test, 100, 'before')
     await test.host.clock.advance(11_000)
@@ -626,7 +626,7 @@ describe('MessageStore whose disk fails to sync', () => {
     })
   }
 
-  it('writes no queue entry of a record that the device does not have (apache/rocketmq#6609)', async () => {
+  it('writes no queue entry of a record that the device does not have (apache/rocketmq#6609) [sweep]', async () => {
     const { test, disk } = opened()
     await send(test, 3, 'before')
     await test.host.clock.advance(10_500)

@@ -306,7 +306,7 @@ describe('A store written by RocketMQ 5.3.3', () => {
     await test.store.close()
   })
 
-  it('can be continued: new messages exist after a clean stop and after a kill', async () => {
+  it('can be continued: new messages exist after a clean stop and after a kill [sweep]', async () => {
     const first = openFixture('store-kill9')
     await first.send({ topic: 'F_NORMAL', queueId: 0, body: 'ours', properties: { KEYS: 'ours' } })
     await first.store.close()

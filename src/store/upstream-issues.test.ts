@@ -145,7 +145,7 @@ describe('A store in the situation of a RocketMQ issue', () => {
     assert.deepEqual(await bodiesOf(opened(disk).test), bodies)
   })
 
-  it('apache/rocketmq#2140: serves all other messages if the operator accepts a missing file, also when queues are rebuilt', async () => {
+  it('apache/rocketmq#2140: serves all other messages if the operator accepts a missing file, also when queues are rebuilt [sweep]', async () => {
     const { test, disk } = opened()
     const bodies = await filled(test)
     await test.store.close()

@@ -128,7 +128,7 @@ describe('consumers of remote messages', () => {
 })
 
 describe('work that needs no bucket', () => {
-  it('finds the times and the earlier end of a remote queue', async () => {
+  it('finds the times and the earlier end of a remote queue [sweep]', async () => {
     const tier = new TestTier()
     const storedMs = tier.clock.nowMs()
     await tier.send('orders', 100)

@@ -452,7 +452,7 @@ describe('DelaySchedule', () => {
     await again.test.close()
   })
 
-  it('delivers on time if a bit of the due time is flipped', async () => {
+  it('delivers on time if a bit of the due time is flipped [sweep]', async () => {
     const { test, disk } = faultyBroker()
     test.topic('orders', 1)
     test.put({ topic: 'orders', body: 'a', properties: { DELAY: '3' } })

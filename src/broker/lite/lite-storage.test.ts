@@ -135,7 +135,7 @@ describe('the index of lite topics', () => {
     assert.deepEqual(await f.texts('a'), ['a0'])
   })
 
-  it('accepts messages again after the topic that has filled an LMQ is deleted', async () => {
+  it('accepts messages again after the topic that has filled an LMQ is deleted [sweep]', async () => {
     const f = new LiteFixture({ commitLogFileBytes: 1 << 20 }, { memoryBytes: 150_000 }, { enableLmq: true })
     const put = (): void => f.put('x', { INNER_MULTI_DISPATCH: String(numbered('%LMQ%', 100)) })
     f.declare({ 'message.type': 'NORMAL' })

@@ -82,7 +82,7 @@ describe('consumers of lite topics', () => {
     }
   })
 
-  it('get all with a wildcard, and none after three silent minutes without one', async () => {
+  it('get all with a wildcard, and none after three silent minutes without one [sweep]', async () => {
     const f = new LiteFixture().declare()
     await f.subscribe('a')
     await f.pass(250_000)

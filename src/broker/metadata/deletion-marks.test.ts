@@ -107,7 +107,7 @@ describe('a topic that is created again', () => {
     await test.close()
   })
 
-  it('keeps the messages that replace a failed write before the deletion, and corrects its slaves', async (t) => {
+  it('keeps the messages that replace a failed write before the deletion, and corrects its slaves [sweep]', async (t) => {
     const tx = TestTransactions.open()
     const { store, tableCopies } = tx.test.broker
     const slave = BrokerFixture.open({ settings: { isSlave: true, brokerId: 1 } })

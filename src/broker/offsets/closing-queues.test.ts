@@ -54,7 +54,7 @@ describe('a topic whose number of queues was reduced', () => {
     assert.equal(topic.readQueueNums, 2)
   })
 
-  it('is unchanged if the disk cannot read its queues', async () => {
+  it('is unchanged if the disk cannot read its queues [sweep]', async () => {
     for (const path of ['/store/consumequeue/grow', '/store/consumequeue/grow/3']) {
       const { test } = await shrunk(undefined)
       await test.close()

@@ -101,7 +101,7 @@ describe('a consumer that has read messages of a lost master', () => {
     assert.equal(await pull('audit', OLD + 2), 'OFFSET_RESET 0')
   })
 
-  it('is not moved if it is not ahead, if its group is new, or if no message was lost', async (t) => {
+  it('is not moved if it is not ahead, if its group is new, or if no message was lost [sweep]', async (t) => {
     const promoted = await start(t, 'slave')
     assert.equal(await promoted.pull('billing', OLD), `FOUND ${OLD + NEW}`)
     const queue = { topic: 'orders', queueId: 0 }

@@ -341,7 +341,7 @@ describe('PopService', () => {
     await pops.test.close()
   })
 
-  it('delivers many messages again over several turns', async () => {
+  it('delivers many messages again over several turns [sweep]', async () => {
     const pops = await setUp(640, { store: { commitLogFileBytes: 1024 * 1024 } })
     const { broker, clock } = pops.test
     for (let i = 0; i < 20; i++) await pops.pop()

@@ -259,7 +259,7 @@ describe('transactions of Kafka producers', () => {
     assert.equal((await kafka.bodies()).join(''), 'ab'.repeat(101))
   })
 
-  it('are delivered again after a crash if they were popped, and not acknowledged', async (t) => {
+  it('are delivered again after a crash if they were popped, and not acknowledged [sweep]', async (t) => {
     const before = setUp(t)
     await interleave(before.kafka)
     assert.deepEqual(await new TestPops(before.test).bodies(), ['a', 'b'])

@@ -86,7 +86,7 @@ describe('the start of a queue', () => {
       }
     })
 
-  it('follows an offset that has expired on another replica, in a queue with batches', async () => {
+  it('follows an offset that has expired on another replica, in a queue with batches [sweep]', async () => {
     const test = await afterExpiry([0, 5])
     assert.ok(test.store.queues.continueAt(test.queue, { queueOffset: 7, lastRecordAt: 0 }))
     await test.add(singles(2))

@@ -104,7 +104,7 @@ describe('the filler of a packed queue file', () => {
 })
 
 describe('a packed queue file that loses its only page', () => {
-  it('is repaired by the scrubber', async () => {
+  it('is repaired by the scrubber [sweep]', async () => {
     const { queue, run } = await beforePack()
     await pack(run, queue)
     await run.send('orders', 5)

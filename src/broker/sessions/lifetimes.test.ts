@@ -126,7 +126,7 @@ describe('a will', () => {
     assert.deepEqual(watcher.bodies.slice(3), ['delayed'])
   })
 
-  it('is published once after a restart, unless its client returns or has lost the permission', async () => {
+  it('is published once after a restart, unless its client returns or has lost the permission [sweep]', async () => {
     for (const how of ['kill', 'stop'] as const) {
       const test = new SessionsFixture()
       await test.subscriber('w', 'will')

@@ -406,7 +406,7 @@ describe('TimerSchedule', () => {
     }
   })
 
-  it('waits while the disk is full, and repeats nothing, RocketMQ issue #6984', async () => {
+  it('waits while the disk is full, and repeats nothing, RocketMQ issue #6984 [sweep]', async () => {
     for (let failing = 1; failing <= 4; failing++) {
       const { test, disk } = faultyBroker()
       for (let i = 0; i < 40; i++) putAt(test, `m${i}`, 1000 + i * 5)

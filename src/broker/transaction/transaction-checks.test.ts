@@ -201,7 +201,7 @@ describe('TransactionChecks', () => {
     await tx.close()
   })
 
-  it('resumes a parked message only once, even after a kill or a restart', async () => {
+  it('resumes a parked message only once, even after a kill or a restart [sweep]', async () => {
     let tx = TestTransactions.open({ settings: { transactionCheckMax: 1 } })
     await tx.prepare('m')
     await tx.prepare('open')

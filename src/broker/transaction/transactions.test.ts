@@ -236,7 +236,7 @@ describe('Transactions', () => {
     await tx.close()
   })
 
-  it('lose nothing in a power failure that removed the end of the log', async () => {
+  it('lose nothing in a power failure that removed the end of the log [sweep]', async () => {
     const tx = TestTransactions.open()
     for (let i = 0; i < 3; i++) await tx.commit(await tx.prepare(`m${i}`))
     await tx.test.clock.advance(ROUND_MS)

@@ -66,7 +66,7 @@ describe('ProcessQueue', () => {
     }
   })
 
-  it('keeps no settled message behind one that hangs', async () => {
+  it('keeps no settled message behind one that hangs [sweep]', async () => {
     const held = queueOf()
     const [hanging, done] = held.add(messagesAt(5, 6), 7).map((cached) => new WeakRef(cached))
     held.settle(done?.deref() as CachedMessage)

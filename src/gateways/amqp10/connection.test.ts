@@ -43,7 +43,7 @@ describe('a connection of AMQP 1.0', () => {
       )
   })
 
-  it('ends with the condition of a protocol error', async (t) => {
+  it('ends with the condition of a protocol error [sweep]', async (t) => {
     const amqp = await TestAmqp10.open(t)
     for (const [bytes, condition] of [
       [producing(0, ['target', 'q']), 'session:handle-in-use'],

@@ -83,7 +83,7 @@ describe('bad input', () => {
     await grpc.send(message('orders'))
   })
 
-  it('in a call ends that call with its reason', async (t) => {
+  it('in a call ends that call with its reason [sweep]', async (t) => {
     const grpc = await opened(t)
     const sending = (bytes: number[], headers = {}) => {
       const call = grpc.client.open('SendMessage', headers)

@@ -63,7 +63,7 @@ describe('the groups of a Kafka cluster', () => {
     )
   })
 
-  it('stay alone until the upgrade, which names the first', async (t) => {
+  it('stay alone until the upgrade, which names the first [sweep]', async (t) => {
     const cluster = new TestKafkaCluster(t)
     cluster.catalogue.level = 7
     for (const group of 'ab') await cluster.add(group)

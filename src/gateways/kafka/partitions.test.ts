@@ -199,7 +199,7 @@ describe('partitions over groups', () => {
     assert.equal(await stage.places(), 'a0 b0 b1')
   })
 
-  it('keep their numbers when other partitions lose their queues', async (t) => {
+  it('keep their numbers when other partitions lose their queues [sweep]', async (t) => {
     const stage = await Stage.of(t)
     await stage.add('c')
     await stage.create(3)

@@ -120,7 +120,7 @@ describe('the export to OpenTelemetry', () => {
     assert.deepEqual(deltas, [1, undefined, 2, 1])
   })
 
-  it('divides many series into small requests', async (t) => {
+  it('divides many series into small requests [sweep]', async (t) => {
     const test = opened(t)
     for (let id = 0; id < 600; id++) {
       test.broker.groups.put(subscriptionGroupConfig(`g${id}`))

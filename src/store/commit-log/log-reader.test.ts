@@ -140,7 +140,7 @@ describe('LogReader', () => {
     await test.store.close()
   })
 
-  it('reads records larger than the whole cache, for several concurrent readers', async () => {
+  it('reads records larger than the whole cache, for several concurrent readers [sweep]', async () => {
     const settings = testSettings({
       commitLogFileBytes: 64 * MIB,
       cacheBytesMax: MIB / 2,

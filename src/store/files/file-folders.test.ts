@@ -177,7 +177,7 @@ describe('A log in several folders', () => {
     await test.store.close()
   })
 
-  it('leaves no folder empty while the store cannot record that', async () => {
+  it('leaves no folder empty while the store cannot record that [sweep]', async () => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
     const settings = testSettings(logIn(['/b'], ['/a']))

@@ -175,7 +175,7 @@ describe('MessageStore with segments', () => {
     assert(next.store.segments.isEmpty)
   })
 
-  it('lets readers wait at a block that the scrubber has found damaged, and skips it when it is lost', async () => {
+  it('lets readers wait at a block that the scrubber has found damaged, and skips it when it is lost [sweep]', async () => {
     const test = new SealingStore()
     const { damage, scrubber, search, segments } = test.store
     await test.fill()

@@ -104,7 +104,7 @@ describe('Recovery', () => {
     }
   })
 
-  it('does not read the records before the checkpoint again for the index', async (t) => {
+  it('does not read the records before the checkpoint again for the index [sweep]', async (t) => {
     const settings = testSettings({ commitLogFileBytes: 16 * 1024 * 1024 })
     const { test, disk } = opened(undefined, undefined, settings)
     for (let i = 0; i < 12; i++) await test.send({ topic: 'T', body: Buffer.alloc(1_000_000, 1) })
@@ -535,7 +535,7 @@ describe('Recovery', () => {
       }
   })
 
-  it('does not replace a message with a damaged one that claims its place', async () => {
+  it('does not replace a message with a damaged one that claims its place [sweep]', async () => {
     for (const count of [2, 3]) {
       const { test, disk } = opened(undefined, undefined, testSettings({ appendsCrc: true }))
       await test.send({ topic: 'T', body: 'T 0' })

@@ -352,7 +352,7 @@ describe('tier verify', () => {
     assert.match((await tools.verify()).join(), /is missing.*orders\/0 from offset 0/)
   })
 
-  it('finds a gap in the archive, and overlapping runs', async () => {
+  it('finds a gap in the archive, and overlapping runs [sweep]', async () => {
     const { tier } = await filled()
     const { history, manifest } = await tier.published()
     const snapshot = { ...manifest.snapshot, log: { ...manifest.snapshot?.log, pieces: [] } }

@@ -253,7 +253,7 @@ describe('a pop after a group has gone back', () => {
       assert.equal(await (await stage.afterPowerLoss()).drain(), 'abc')
     })
 
-  it('survives a power loss if the group was deleted after a restart', async () => {
+  it('survives a power loss if the group was deleted after a restart [sweep]', async () => {
     const first = await rewound('commit')
     await first.drain()
     await first.test.close()

@@ -32,7 +32,7 @@ describe('the space of queues', () => {
     await check(run.after('kill'))
   })
 
-  it('leaves a pure backlog in the log, and sorts it once when that expires', async () => {
+  it('leaves a pure backlog in the log, and sorts it once when that expires [sweep]', async () => {
     const { backlog, broker, check, clock, run, store } = setUp({
       retention: { fileReservedHours: 0.01, deleteWhen: [] },
     })

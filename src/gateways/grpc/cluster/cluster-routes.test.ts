@@ -182,7 +182,7 @@ describe('ClusterRoutes', () => {
     assert.deepEqual(await cluster.hostsAt(b, 'new'), ['a', 'b', 'c'])
   })
 
-  it('creates no topic of a group, but finds it as soon as it exists', async (t) => {
+  it('creates no topic of a group, but finds it as soon as it exists [sweep]', async (t) => {
     const { cluster, a, b } = start(t)
     assert.deepEqual(await cluster.routeAt(a, '%DLQ%billing'), [])
     b.test.broker.topics.ensure('%DLQ%billing', {})

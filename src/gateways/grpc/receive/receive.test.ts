@@ -356,7 +356,7 @@ describe('the receipt of a push consumer', () => {
     )
   })
 
-  it('is not renewed if the client repeats its attempt', async (t) => {
+  it('is not renewed if the client repeats its attempt [sweep]', async (t) => {
     const { grpc } = await held(t)
     assert.deepEqual(await grpc.receive('g', 'orders', { ...PUSH, attemptId: 'first' }), [])
     await grpc.pass(61_000)

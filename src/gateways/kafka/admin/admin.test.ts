@@ -121,7 +121,7 @@ describe('admin calls', () => {
         assert.equal(errorsIn(await kafka.ask(api, request, version)), errors, `${api.name} v${version}`)
   })
 
-  it('send the users to a Raft group once, before their response', async (t) => {
+  it('send the users to a Raft group once, before their response [sweep]', async (t) => {
     const { acls, asRoot, copies, users } = await secured(t)
     const sent: string[] = []
     copies.isAtOnce = true

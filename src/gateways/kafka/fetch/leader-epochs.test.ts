@@ -78,7 +78,7 @@ describe('leader epochs', () => {
     assert.deepEqual(await endOf(stage, promoted), [promoted, 15])
   })
 
-  it('are committed with offsets, unless no leader has had them', async (t) => {
+  it('are committed with offsets, unless no leader has had them [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const committed = async (leaderEpoch: number) => {
       await stage.kafka.ask(OffsetCommit, { groupId: 'g', ...asked({ offset: 4, leaderEpoch }) })

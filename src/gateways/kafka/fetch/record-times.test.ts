@@ -119,7 +119,7 @@ describe('a stored record', () => {
     },
   )
 
-  it('of a large batch has the type and the append time of its commit', async (t) => {
+  it('of a large batch has the type and the append time of its commit [sweep]', async (t) => {
     const kafka = await open(t, { store: { commitLogFileBytes: 1024 * 1024 } })
     const { broker, clock } = kafka.test
     const stage = broker.store.stage.bind(broker.store)

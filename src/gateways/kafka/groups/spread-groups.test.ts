@@ -320,7 +320,7 @@ describe('offsets at other broker groups', () => {
       assert.deepEqual(await stage.commit(1, 4), [UNKNOWN_MEMBER_ID, UNKNOWN_MEMBER_ID])
     })
 
-  it('are not committed by such members if their coordinator lacks the page with their topic', async (t) => {
+  it('are not committed by such members if their coordinator lacks the page with their topic [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const { cluster, coordinator, groupId } = stage
     await stage.join()

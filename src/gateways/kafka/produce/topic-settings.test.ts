@@ -49,7 +49,7 @@ describe('the settings of a topic', () => {
     }
   })
 
-  it('sync the log before the response', async (t) => {
+  it('sync the log before the response [sweep]', async (t) => {
     const cases = [
       ['flush.messages', 2, [false, true, false]],
       ['flush.ms', 0, [true, true]],

@@ -308,7 +308,7 @@ describe('a share group after a crash', () => {
     free()
   })
 
-  it('does not begin again at a later end', async (t) => {
+  it('does not begin again at a later end [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const ann = await TestSharer.join(stage.kafka, 'ann')
     await stage.kafka.test.clock.advance(100)

@@ -118,7 +118,7 @@ describe('topics of Kafka clients', () => {
     assert.equal(await shown(false), -(2 ** 31))
   })
 
-  it('are created by Metadata if client and broker allow it', async (t) => {
+  it('are created by Metadata if client and broker allow it [sweep]', async (t) => {
     const kafka = await TestKafka.open(t, { settings: { autoCreatedTopicsMax: 1 } })
     kafka.settings.kafkaNumPartitions = 12
     assert.equal((await described(kafka, 'a')).errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)

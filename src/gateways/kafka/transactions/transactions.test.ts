@@ -607,7 +607,7 @@ describe('Kafka transactions after a crash', () => {
     stage.disk.crash()
   })
 
-  it('time out at a broker without a gateway', async (t) => {
+  it('time out at a broker without a gateway [sweep]', async (t) => {
     const stage = await Stage.open(t)
     await fill(await stage.producer(), 'a', 3)
     stage.crash('kill')

@@ -120,7 +120,7 @@ describe('consumeProgressHandlers', () => {
     assert.deepEqual(await groupsFrom('deleted', 'payments'), [['shipping', 1]])
   })
 
-  it('yields to other work while it reads many queues', async (t) => {
+  it('yields to other work while it reads many queues [sweep]', async (t) => {
     const { family, test } = await setUp(t)
     test.topic('wide', 2000)
     test.broker.offsets.of('billing', 'wide').commit(0, 0)

@@ -147,7 +147,7 @@ describe('a new group whose clients start at the end', () => {
     return (await client.ask(RequestCode.GET_MAX_OFFSET, queue)).response?.extFields.offset
   }
 
-  it('starts at the end of the queues at the first heartbeat of the group', async (t) => {
+  it('starts at the end of the queues at the first heartbeat of the group [sweep]', async (t) => {
     const gateway = await setUpOld(t)
     const [first, second] = [await gateway.connect(), await gateway.connect()]
     for (const client of [first, second, first]) {

@@ -234,7 +234,7 @@ describe('a Deny on a topic', () => {
         )
   })
 
-  it('postpones the retries of a consumer until they are dead letters, and lets others pass', async (t) => {
+  it('postpones the retries of a consumer until they are dead letters, and lets others pass [sweep]', async (t) => {
     const { ask, bodies, fail, grant, test } = await start(t)
     const topic = '%RETRY%g'
     test.broker.groups.put({ ...subscriptionGroupConfig('g'), retryMaxTimes: 2 })

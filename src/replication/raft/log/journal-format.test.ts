@@ -96,7 +96,7 @@ describe('the journal of a Raft log', () => {
     assert.deepEqual([durable, entries], [11, [entry(11), entry(12, 3)]])
   })
 
-  it('has its whole records if it is cut at any byte, also before zeros', () => {
+  it('has its whole records if it is cut at any byte, also before zeros [sweep]', () => {
     const { bytes, starts } = journalOf(entryRecord(entry(12)), [12, 11], entryRecord(entry(13)))
     for (let end = 0; end <= bytes.length; end++)
       for (const zeros of [0, 100]) {

@@ -107,7 +107,7 @@ describe('a Kafka transaction across groups', () => {
   })
 
   for (const afterMs of [0, 60_100])
-    it(`gets no successor after ${afterMs} ms while a group may take its records`, async (t) => {
+    it(`gets no successor after ${afterMs} ms while a group may take its records [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       const successor = new TestProducer(stage.producer.ask, stage.id)
       await stage.fill('one', 1)
@@ -148,7 +148,7 @@ describe('a Kafka transaction across groups', () => {
   })
 
   for (const hasAborted of [false, true])
-    it(`${hasAborted ? 'loses' : 'keeps'} its producer id if a participant has lost ${hasAborted ? 'all' : 'nothing'} of its epoch`, async (t) => {
+    it(`${hasAborted ? 'loses' : 'keeps'} its producer id if a participant has lost ${hasAborted ? 'all' : 'nothing'} of its epoch [sweep]`, async (t) => {
       const stage = await BranchStage.open(t)
       const { cluster, producer } = stage
       await stage.commit('one', 1)
