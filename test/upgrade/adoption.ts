@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
-import { it, type TestContext } from 'node:test'
+import type { TestContext } from 'node:test'
 import type { Adoption } from '#ternmq/protocol/body/topic-retention.ts'
 import { startCluster } from '../harness/cluster.ts'
 import { eventually } from '../harness/eventually.ts'
 import { MAIN } from '../harness/server-process.ts'
 import { TestCli } from '../harness/test-cli.ts'
-import { clientOf } from './kafka-state.ts'
-import { SETTINGS } from './old-cluster.ts'
-import { PREVIOUS } from './previous-release.ts'
+import { SETTINGS } from './group.ts'
+import { V0_2 } from './releases.ts'
+import { kafkaAt } from './samples/kafka.ts'
+import type { Scenario } from './scenario.ts'
 
 const KAFKA_TOPICS = [
   { topic: 'again', configEntries: [{ name: 'retention.ms', value: '1000' }] },
@@ -17,20 +18,24 @@ const KAFKA_TOPICS = [
 ]
 const UNTOUCHED = { again: 0, reserved: 0, sized: 0, timed: 0, trimmed: 0 }
 
-export function adoptionTests(): void {
-  it('hides nothing for stored retention settings until they are set again or adopted', adopt)
-}
+export const adoptionScenarios: readonly Scenario[] = [
+  {
+    release: V0_2,
+    name: 'hides nothing for stored retention settings until they are set again or adopted',
+    run: adopt,
+  },
+]
 
 async function adopt(t: TestContext): Promise<void> {
   const cluster = await startCluster({
     t,
     shape: 'single',
-    main: PREVIOUS,
+    main: V0_2.main,
     protocols: ['kafka'],
     settings: SETTINGS,
   })
   const [broker, cli, client] = [await cluster.leader(), new TestCli(cluster), await cluster.client()]
-  const admin = clientOf(broker).admin()
+  const admin = kafkaAt(broker).admin()
   try {
     await admin.createTopics({ topics: KAFKA_TOPICS.map((each) => ({ ...each, numPartitions: 1 })) })
     await cli.json('topic', 'create', 'reserved', '--queues', '1', '--attributes', '+reserve.time=720')

@@ -2,6 +2,7 @@ import { pathToFileURL } from 'node:url'
 import { connect } from 'amqplib'
 import kafkajs from 'kafkajs'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import { connect as connectClient } from '#ternmq/client/index.ts'
 import { ConsumerGroupHeartbeat } from '#ternmq/gateways/kafka/consumer-groups/consumer-api.ts'
 import { ShareGroupHeartbeat } from '#ternmq/gateways/kafka/share/member-calls.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
@@ -10,11 +11,13 @@ import { TestOpenWireClient } from '#ternmq/gateways/openwire/test-kit/test-clie
 import { dial } from '../gateways/drivers/driver.ts'
 import { stomp } from '../gateways/drivers/stomp.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
-import { until } from '../harness/eventually.ts'
+import { eventually, until } from '../harness/eventually.ts'
 import { ManagementClient } from '../harness/management-client.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { FaultLog } from '../harness/test-system.ts'
-import { clientOf, listedPorts } from './kafka-state.ts'
+import { PATIENT } from './group.ts'
+import { formatOf } from './levels.ts'
+import { kafkaAt, listedPorts } from './samples/kafka.ts'
 
 const TOPIC = 'events'
 const MEMBER = { groupId: 'workers', memberId: 'one', names: [TOPIC] }
@@ -22,6 +25,7 @@ const MEMBER = { groupId: 'workers', memberId: 'one', names: [TOPIC] }
 /** The other features have level 4. */
 export const LEVELS: Readonly<Record<string, number>> = {
   'whole-batches': 5,
+  segments: 5,
   queues: 6,
   'host-users': 6,
   catalogue: 7,
@@ -34,9 +38,23 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'temporary-names': 11,
 }
 
-/** What first uses a feature. `hashed-users` and `separate-retries` have their own tests. */
+/** Features whose first use is in `rollbacks.ts` and `owners.ts`. */
+export const OWN_TESTS = ['hashed-users', 'separate-retries']
+
+/** What first uses a feature. */
 export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unknown>> = {
   'whole-batches': (broker) => produce(broker, Date.now()),
+  segments: async (broker) => {
+    const cli = new TestCli(broker)
+    await cli.json('topic', 'create', TOPIC, '--queues', '1', '--config', 'cleanup.policy=compact')
+    await using client = await connectClient({ namesrv: broker.namesrv })
+    for (const body of ['old', 'new'])
+      await client.producer(PATIENT).send({ topic: TOPIC, body, keys: 'key' })
+    await eventually(async () => {
+      await cli.json('broker', 'clean-log')
+      return formatOf(broker).used.includes('segments')
+    })
+  },
   queues: async (broker) => {
     await broker.restart({ settings: { amqpListenPort: broker.ports.spare } })
     const connection = await connect(`amqp://${broker.host}:${broker.ports.spare}`)
@@ -99,7 +117,7 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
   'early-times': (broker) => produceSingly(broker, Date.UTC(1969, 6, 20)),
   'time-type-ranges': async (broker) => {
     await produceSingly(broker, Date.now())
-    const admin = clientOf(broker).admin()
+    const admin = kafkaAt(broker).admin()
     const configEntries = [{ name: 'message.timestamp.type', value: 'LogAppendTime' }]
     const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: TOPIC, configEntries }]
     await admin.alterConfigs({ resources, validateOnly: false }).finally(() => admin.disconnect())
@@ -134,7 +152,7 @@ async function produceSingly(broker: BrokerProcess, timeMs: number): Promise<voi
 }
 
 async function produce(broker: BrokerProcess, timeMs: number): Promise<void> {
-  const producer = clientOf(broker).producer()
+  const producer = kafkaAt(broker).producer()
   await producer.connect()
   await producer
     .send({ topic: TOPIC, messages: [{ value: 'event', timestamp: String(timeMs) }] })

@@ -1,97 +1,152 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Client, ClientError, connect } from '#ternmq/client/index.ts'
-import { eventually, until } from '../harness/eventually.ts'
+import { messageOf } from '#ternmq/base/errors.ts'
+import { eventually } from '../harness/eventually.ts'
+import type { Site } from './group.ts'
+import { type Link, LOAD_CLIENTS, type LoadClient } from './load-clients.ts'
+import { allows } from './samples/sample.ts'
 
-const TOPIC = 'orders'
-const SENDER_COUNT = 4
-const SENDS_MAX = 500_000
+const SEND_PAUSE_MS = 100
+const RECONNECT_PAUSE_MS = 200
+const PROGRESS_COUNT = 5
 
-/** Sends numbered messages and consumes them. Each tenth is a timer message. */
+interface Source {
+  site(): Promise<Site>
+}
+
+let flowCount = 0
+
+/** Sends numbered messages with each protocol that the level allows, and consumes them. */
 export class Load {
-  /** Bodies of acknowledged messages, with their `queueId:queueOffset`. A timer message gets its place later. */
-  readonly #acknowledged = new Map<string, string | undefined>()
-  readonly #consumed = new Set<string>()
-  readonly #client: Client
-  readonly #senders: Promise<void>[]
-  #sentCount = 0
-  #isStopped = false
+  readonly #flows: readonly Flow[]
 
-  private constructor(client: Client, signal: AbortSignal) {
-    this.#client = client
-    const consumer = client.consumer({ group: 'billing', topic: TOPIC, from: 'earliest' })
-    void consumer.run(({ text }) => void this.#consumed.add(text))
-    this.#senders = Array.from({ length: SENDER_COUNT }, () => this.#send(signal))
+  private constructor(flows: readonly Flow[]) {
+    this.#flows = flows
   }
 
-  static async start(client: Client, signal: AbortSignal): Promise<Load> {
-    await client.admin.createTopic({ topic: TOPIC, queueCount: 4 })
-    const load = new Load(client, signal)
+  /** @param via the group to whose ports the clients connect. Default: `home`, which gets the queues */
+  static async start(home: Source, level: number, via = home): Promise<Load> {
+    const site = await home.site()
+    const clients = LOAD_CLIENTS.filter((client) => allows(site, level, client))
+    const load = new Load(await Promise.all(clients.map((client) => Flow.start(client, site, via))))
     await load.progress()
     return load
   }
 
-  /** Waits until more messages are acknowledged. */
+  /** Waits until each protocol has got more acknowledgements. */
   async progress(): Promise<void> {
-    const wanted = this.#acknowledged.size + 100
-    await until(() => this.#acknowledged.size >= wanted)
+    await Promise.all(this.#flows.map((flow) => flow.progress()))
   }
 
   /**
-   * Stops, and waits until the consumer has each acknowledged message.
+   * Stops when the consumers have each acknowledged message.
    * @returns a summary
    */
   async finish(): Promise<string> {
-    this.#isStopped = true
-    await Promise.all(this.#senders)
-    const bodies = [...this.#acknowledged.keys()]
-    await eventually(() =>
-      assert.deepEqual(
-        bodies.filter((body) => !this.#consumed.has(body)),
-        [],
-      ),
-    )
-    await this.#client.close()
-    return `${bodies.length} of ${this.#sentCount} sends were acknowledged, and all of these were consumed`
+    const counts = await Promise.all(this.#flows.map((flow) => flow.finish()))
+    return `acknowledged and consumed: ${counts.join(', ')}`
   }
 
-  /** Checks that a broker has each acknowledged message at the place that its send returned. */
-  async checkStored(namesrv: string): Promise<void> {
-    await using client = await connect({ namesrv })
-    await using reader = client.litePull({ group: 'auditors', from: 'earliest', autoCommit: false })
-    const queues = await eventually(() => client.admin.queues(TOPIC))
-    await reader.assign(queues)
-    const missing = new Map(this.#acknowledged)
-    await eventually(
-      async () => {
-        for (const { queue, queueOffset, text } of await reader.pull({ max: 10_000, waitMs: 500 })) {
-          const place = `${queue.queueId}:${queueOffset}`
-          if ((missing.get(text) ?? place) === place) missing.delete(text)
-        }
-        assert.equal(
-          missing.size,
-          0,
-          `missing in ${queues.length} queues: ${[...missing].slice(0, 10).join(' ')}`,
-        )
-      },
-      { everyMs: 1 },
-    )
+  /** Checks that the topics have each acknowledged message at the place that its send returned. */
+  async checkStored(site: Site): Promise<void> {
+    await Promise.all(this.#flows.map((flow) => flow.checkStored(site)))
+  }
+}
+
+/** The messages of one protocol, each as its body and its place. */
+class Flow {
+  readonly #client: LoadClient
+  readonly #name: string
+  readonly #acknowledged: string[] = []
+  readonly #consumed = new Set<string>()
+  #running: Promise<void> | undefined
+  #sentCount = 0
+  #readerCount = 0
+  #isSending = false
+  /** Nothing more is sent, but the consumer continues. */
+  #isEnding = false
+  #isStopped = false
+  #lastError = 'none'
+
+  private constructor(client: LoadClient, name: string) {
+    this.#client = client
+    this.#name = name
   }
 
-  async #send(signal: AbortSignal): Promise<void> {
-    const producer = this.#client.producer()
-    while (!this.#isStopped && !signal.aborted && this.#sentCount < SENDS_MAX) {
-      const body = String(this.#sentCount++)
-      const isTimer = body.endsWith('0')
+  static async start(client: LoadClient, site: Site, via: Source): Promise<Flow> {
+    const flow = new Flow(client, `load${flowCount++}`)
+    await client.create(site, flow.#name)
+    flow.#running = flow.#run(via, site.t.signal)
+    return flow
+  }
+
+  async progress(): Promise<void> {
+    const wanted = this.#acknowledged.length + PROGRESS_COUNT
+    await eventually(() => assert.ok(this.#acknowledged.length >= wanted, `last error: ${this.#lastError}`), {
+      what: `acknowledgements for ${this.#client.about}`,
+    })
+  }
+
+  async finish(): Promise<string> {
+    // only a send notices that the link has failed
+    await this.progress()
+    this.#isEnding = true
+    await this.#expectAll(this.#consumed).finally(() => {
+      this.#isStopped = true
+    })
+    await this.#running
+    return `${this.#acknowledged.length} of ${this.#sentCount} by ${this.#client.about}`
+  }
+
+  async checkStored(site: Site): Promise<void> {
+    if (!this.#client.keepsMessages) return
+    const found = new Set<string>()
+    const link = await eventually(() => this.#connect(site, `reader${this.#readerCount++}`, found))
+    await this.#expectAll(found).finally(() => link.close())
+  }
+
+  #expectAll(found: ReadonlySet<string>): Promise<void> {
+    const check = (): void => {
+      const missing = this.#acknowledged.filter((each) => !found.has(each))
+      assert.equal(missing.length, 0, `missing: ${missing.slice(0, 10)}. Last error: ${this.#lastError}`)
+      assert.ok(!this.#isSending, 'a send has not ended')
+    }
+    return eventually(check, { what: `the messages of ${this.#client.about}` })
+  }
+
+  #connect(site: Site, group: string, found: Set<string>): Promise<Link> {
+    const name = this.#name
+    const onMessage = (body: string, place: string): void => void found.add(`${body}@${place}`)
+    return this.#client.connect(site, { name, group: `${name}-${group}`, onMessage })
+  }
+
+  async #run(via: Source, signal: AbortSignal): Promise<void> {
+    const isRunning = (): boolean => !this.#isStopped && !signal.aborted
+    const note = (error: unknown): void => {
+      this.#lastError = messageOf(error)
+    }
+    while (isRunning()) {
+      let link: Link | undefined
       try {
-        const sent = await producer.send({ topic: TOPIC, body, ...(isTimer && { delayMs: 1500 }) })
-        const place = isTimer ? undefined : `${sent.queue.queueId}:${sent.queueOffset}`
-        if (sent.status === 'SEND_OK') this.#acknowledged.set(body, place)
+        link = await this.#connect(await via.site(), 'billing', this.#consumed)
+        for (; isRunning(); await pause(SEND_PAUSE_MS)) if (!this.#isEnding) await this.#send(link)
       } catch (error) {
-        // sends may fail while a broker restarts
-        if (!(error instanceof ClientError)) throw error
+        // links fail while a broker restarts
+        note(error)
+        await pause(RECONNECT_PAUSE_MS)
       }
-      await pause(15)
+      await link?.close().catch(note)
+    }
+  }
+
+  async #send(link: Link): Promise<void> {
+    const body = String(this.#sentCount++)
+    this.#isSending = true
+    try {
+      const place = await link.send(body)
+      if (place !== false) this.#acknowledged.push(`${body}@${place}`)
+    } finally {
+      this.#isSending = false
     }
   }
 }

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
-import { it, type TestContext } from 'node:test'
+import type { TestContext } from 'node:test'
 import { startCluster } from '../harness/cluster.ts'
 import { eventually } from '../harness/eventually.ts'
 import { MAIN } from '../harness/server-process.ts'
 import { TestCli } from '../harness/test-cli.ts'
-import { SETTINGS } from './old-cluster.ts'
-import { PREVIOUS } from './previous-release.ts'
+import { SETTINGS } from './group.ts'
+import { V0_2 } from './releases.ts'
+import type { Scenario } from './scenario.ts'
 
 /** 0.2.0 stores the retries of both in one queue. */
 const OWNERS = [
@@ -14,13 +15,17 @@ const OWNERS = [
 ]
 const SHARED = { topic: '%RETRY%app_vip_events', brokerName: SETTINGS.brokerName, queueId: 0 }
 
-export function ownerTests(): void {
-  it('gives each pending retry of a shared queue to its own group', separateRetries)
-  it('rolls back after deletions of a topic and a group', rollBackDeletions)
-}
+export const ownerScenarios: readonly Scenario[] = [
+  {
+    release: V0_2,
+    name: 'gives each pending retry of a shared queue to its own group',
+    run: separateRetries,
+  },
+  { release: V0_2, name: 'rolls back after deletions of a topic and a group', run: rollBackDeletions },
+]
 
 async function separateRetries(t: TestContext): Promise<void> {
-  const cluster = await startCluster({ t, shape: 'single', main: PREVIOUS, settings: SETTINGS })
+  const cluster = await startCluster({ t, shape: 'single', main: V0_2.main, settings: SETTINGS })
   const client = await cluster.client()
   for (const { topic } of OWNERS) {
     await new TestCli(cluster).json('topic', 'create', topic, '--queues', '1')
@@ -40,7 +45,7 @@ async function separateRetries(t: TestContext): Promise<void> {
   for (const queue of ['shared', 'separate'])
     assert.deepEqual(await popAll(5000), [['vip_events'], ['events']], queue)
   await broker.stop()
-  assert.match((await broker.spawn({ main: PREVIOUS }).ended).stderr, /has format 4/)
+  assert.match((await broker.spawn({ main: V0_2.main }).ended).stderr, /has format 4/)
 }
 
 async function rollBackDeletions(t: TestContext): Promise<void> {
@@ -60,7 +65,7 @@ async function rollBackDeletions(t: TestContext): Promise<void> {
   await cli.json('group', 'delete', group, '--offsets', '--yes')
   await cli.json('topic', 'delete', topic, '--yes')
   await cli.json('topic', 'create', topic, '--queues', '1')
-  await broker.restart({ main: PREVIOUS })
+  await broker.restart({ main: V0_2.main })
   await passes('after the rollback')
   await broker.restart({ main: MAIN })
   await passes('after the upgrade')

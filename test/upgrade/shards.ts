@@ -1,43 +1,55 @@
 import assert from 'node:assert/strict'
-import { it, type TestContext } from 'node:test'
-import { connect } from '#ternmq/client/index.ts'
+import type { TestContext } from 'node:test'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import { eventually } from '../harness/eventually.ts'
 import { accepts, freePorts } from '../harness/free-ports.ts'
 import { MAIN, ServerProcess } from '../harness/server-process.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { testFolder } from '../harness/test-end.ts'
-import { clientOf, KafkaState, listedPorts } from './kafka-state.ts'
+import { SETTINGS, type Site } from './group.ts'
 import { Load } from './load.ts'
-import { SETTINGS } from './old-cluster.ts'
-import { buildPrevious, PREVIOUS, programOf } from './previous-release.ts'
+import { V0_2 } from './releases.ts'
+import { kafkaAt, listedPorts, writeTransactions } from './samples/kafka.ts'
+import type { Scenario } from './scenario.ts'
 
-export function shardTests(): void {
-  it('shards: go back until they join a catalogue, which their backup keeps', joinShards)
-  const version = process.env.UPGRADE_FROM === '0.8.0' ? '0.8.0' : '0.2.0'
-  buildPrevious(version)
-  it(`shards of ${version}: have one Kafka port until the upgrade`, (t) => spreadKafka(t, programOf(version)))
+export const shardScenarios: readonly Scenario[] = [
+  { release: V0_2, name: 'go back until they join a catalogue, which their backup keeps', run: joinShards },
+  { release: V0_2, name: 'have one Kafka port until the upgrade', run: spreadKafka },
+]
+
+/** The first shard, for a load of RocketMQ's clients alone. */
+function siteOf(t: TestContext, { address, namesrv, ports }: BrokerProcess): Site {
+  const closed = { amqp: -1, management: -1, mqtt: -1, stomp: -1, openwire: -1 }
+  return {
+    ...{ t, namesrv, address, brokerName: `${SETTINGS.brokerName}-0`, ports: { ...closed, ...ports } },
+    ...{ protocols: [], user: undefined, cli: new TestCli({ namesrv }) },
+  }
 }
 
-async function spreadKafka(t: TestContext, previous: string): Promise<void> {
+async function spreadKafka(t: TestContext): Promise<void> {
   const ports = await freePorts({ brokerCount: 2 })
-  const settings = { ...SETTINGS, shards: 2, httpPort: 0 }
+  const settings = { ...SETTINGS, kafkaInitialRebalanceDelayMs: 0, shards: 2, httpPort: 0 }
   const server = await BrokerProcess.create(t, { ports, protocols: ['kafka'], settings })
-  const [cli, kafka, both] = [new TestCli(server), new KafkaState(), [ports.kafka, ports.kafka + 1]]
+  const [cli, site, both] = [new TestCli(server), siteOf(t, server), [ports.kafka, ports.kafka + 1]]
   const partitionsOf = async (topic: string): Promise<number | undefined> => {
-    const admin = clientOf(server).admin()
+    const admin = kafkaAt(server).admin()
     const { topics } = await admin.fetchTopicMetadata({ topics: [topic] }).finally(() => admin.disconnect())
     return topics[0]?.partitions.length
   }
-  await server.start({ main: previous })
+  await server.start({ main: V0_2.main })
   await eventually(() => cli.json('doctor', '--read-only', '--expect', '2'))
   await cli.json('topic', 'create', 'spread', '--queues', '2')
-  await kafka.write(server)
-  for (const main of [MAIN, previous, MAIN]) {
+  let round = 0
+  let check = await writeTransactions(site, 'first')
+  const checkAndWrite = async (): Promise<void> => {
+    await check(site)
+    check = await writeTransactions(site, `round${round++}`)
+  }
+  for (const main of [MAIN, V0_2.main, MAIN]) {
     await server.restart({ main })
     // without a catalogue, a shard knows only the registered ones
     await eventually(async () => assert.equal((await cli.rows('broker', 'list')).length, 2))
-    await kafka.check(server)
+    await checkAndWrite()
     assert.deepEqual(await listedPorts(server), [ports.kafka])
     assert.equal(await accepts(ports.kafka + 1), false)
   }
@@ -56,10 +68,10 @@ async function spreadKafka(t: TestContext, previous: string): Promise<void> {
       [512, 512],
     )
   })
-  await kafka.check(server)
+  await checkAndWrite()
   await server.restart()
   await eventually(async () => assert.deepEqual(await listedPorts(server), both))
-  await kafka.check(server)
+  await check(site)
   await server.stop()
 }
 
@@ -78,7 +90,7 @@ async function joinShards(t: TestContext): Promise<void> {
         roles,
       )
     })
-  for (const [at, main] of [PREVIOUS, MAIN, PREVIOUS].entries()) {
+  for (const [at, main] of [V0_2.main, MAIN, V0_2.main].entries()) {
     await server.start({ main })
     await eventually(() => cli.json('doctor', '--read-only', '--expect', '2'))
     await cli.json('topic', 'create', `run-${at}`)
@@ -86,7 +98,7 @@ async function joinShards(t: TestContext): Promise<void> {
   }
   await server.start({ main: MAIN })
   await expectRoles('founds', 'joins')
-  const load = await Load.start(await connect({ namesrv: server.namesrv }), t.signal)
+  const load = await Load.start({ site: async () => siteOf(t, server) }, 1)
   await cli.json('cluster', 'upgrade', '--yes')
   await load.progress()
   t.diagnostic(await load.finish())
@@ -99,12 +111,12 @@ async function joinShards(t: TestContext): Promise<void> {
     assert.equal(code, 0, stderr)
   }
   await server.stop()
-  const refused = server.spawn({ main: PREVIOUS })
+  const refused = server.spawn({ main: V0_2.main })
   await refused.ended
-  assert.match(refused.tail, /has format 7, which needs TernMQ 0\.8\.0/)
+  assert.match(refused.tail, /has format 7, which needs TernMQ/)
   await copy.start()
   await expectRoles('keeper', 'joined')
-  await load.checkStored(copy.namesrv)
+  await load.checkStored(siteOf(t, copy))
   await cli.json('topic', 'delete', 'run-0', '--yes')
   await copy.stop()
 }
