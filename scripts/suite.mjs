@@ -33,10 +33,12 @@ const SUITES = {
   bench: 'scripts/bench.mjs',
 }
 
-/** Node.js 24 with these flags simulates with a third less CPU time than 20. A seed gives the same schedule on both. */
+/** Simulations create much garbage. Without these flags, full collections are frequent and discard compiled code. */
 const SIMULATION_FLAGS = [
-  ...['--no-turbofan', '--no-flush-bytecode', '--single-threaded-gc'],
-  ...['--initial-old-space-size=512', '--max-semi-space-size=32'],
+  '--no-flush-bytecode',
+  '--single-threaded-gc',
+  '--initial-old-space-size=512',
+  '--max-semi-space-size=32',
 ]
 
 const REPORTER = '--test-reporter=./dist/test/harness/reporter.js'
@@ -62,8 +64,7 @@ else if (!Object.hasOwn(SUITES, name)) {
 
 /** Starts this program again, because node:test takes its reporter only from the command line. */
 function startWithReporter() {
-  const isTuned = name === 'faults simulation' && Number.parseInt(process.versions.node, 10) >= 24
-  const flags = [...process.execArgv, REPORTER, ...(isTuned ? SIMULATION_FLAGS : [])]
+  const flags = [...process.execArgv, REPORTER, ...(name === 'faults simulation' ? SIMULATION_FLAGS : [])]
   // Ctrl-C reaches the suite too. Wait until it has stopped its servers.
   process.on('SIGINT', () => undefined)
   const { status } = spawnSync(process.execPath, [...flags, ...process.argv.slice(1)], { stdio: 'inherit' })
