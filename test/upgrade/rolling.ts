@@ -23,6 +23,7 @@ interface Rolled {
 const CLUSTERS: readonly Rolled[] = [
   { release: V0_12, shapes: ['raft'], hasUsers: true },
   { release: V0_12, shapes: ['single', 'single'], hasUsers: true },
+  { release: V0_12, shapes: ['raft', 'raft'], hasUsers: true, isLong: true },
   { release: V0_12, shapes: ['master-slave'], isLong: true },
   { release: V0_2, shapes: ['raft'], isLong: true },
   { release: V0_2, shapes: ['master-slave'] },
