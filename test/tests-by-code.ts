@@ -261,7 +261,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_LIST_CATALOGUE',
   ],
   'test/e2e/feature-levels.test.ts': ['TERN_RAISE_FEATURE_LEVEL'],
-  'test/simulation/raft/one-name.sweep.test.ts': ['TERN_RECOVER_GROUP'],
+  'test/simulation/raft/one-name.test.ts': ['TERN_RECOVER_GROUP'],
   'test/e2e/cluster-upgrade.test.ts': [
     'TERN_LIST_VERSIONS',
     'TERN_CHECK_TRUST',

@@ -186,7 +186,7 @@ describe('acl test (TERN_TEST_PERMISSION)', () => {
   })
 })
 
-describe('broker leaders (TERN_GET_LEADER_CHANGES) [sweep]', () => {
+describe('broker leaders (TERN_GET_LEADER_CHANGES)', () => {
   const changes = async (cli: TestCli) =>
     (await cli.json<Row[]>('broker', 'leaders')).map(({ before, leader }) => `${before ?? '-'} > ${leader}`)
 

@@ -320,7 +320,7 @@ describe('a cluster with a catalogue', { concurrency: 4 }, () => {
   })
 })
 
-describe('Raft groups with a catalogue [sweep]', () => {
+describe('Raft groups with a catalogue', () => {
   it('elect leaders and restart members while the keeper is down', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 1 })
     await cluster.add('b', 3)
@@ -334,7 +334,7 @@ describe('Raft groups with a catalogue [sweep]', () => {
     await serves(former)
   })
 
-  it('keep it across the isolation of a leader, and a start of everything at once', async (t) => {
+  it('keep it across the isolation of a leader, and a start of everything at once [sweep]', async (t) => {
     const cluster = await JoinedCluster.start(t, { a: 3, b: 1 })
     const former = cluster.leader('a')
     former.cutOff(cluster.members('a').map(({ raftPort }) => raftPort))

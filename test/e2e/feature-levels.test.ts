@@ -183,7 +183,7 @@ describe('the feature level of a master and its slave', { concurrency: 2 }, () =
     })
 })
 
-describe('the feature level of a Raft group [sweep]', () => {
+describe('the feature level of a Raft group', () => {
   it('is that of the oldest founder, is inherited, and rises when all members run', async (t) => {
     const group = await RaftGroup.create(t)
     const states = () => group.members.map((member) => featuresOf(member).state)
@@ -210,7 +210,7 @@ describe('the feature level of a Raft group [sweep]', () => {
     assert.deepEqual(states(), [UPGRADED, UPGRADED, UPGRADED, UPGRADED])
   })
 
-  it('raises the format of followers before they confirm, and excludes a member without the feature', async (t) => {
+  it('raises the format of followers before they confirm, and excludes a member without the feature [sweep]', async (t) => {
     const group = await RaftGroup.create(t)
     const [leader, follower, older] = [group.member(0), group.member(1), group.member(2)]
     leader.release = NEXT
@@ -232,7 +232,7 @@ describe('the feature level of a Raft group [sweep]', () => {
       assert.match(text, /n2 is too old/)
   })
 
-  it('does not commit a change of a table that the followers do not know', async (t) => {
+  it('does not commit a change of a table that the followers do not know [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     await group.topic()
     const leader = await group.settled()

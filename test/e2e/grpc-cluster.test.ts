@@ -79,7 +79,7 @@ describe('5.x clients of several brokers', () => {
   })
 })
 
-describe('5.x clients of a Raft group [sweep]', () => {
+describe('5.x clients of a Raft group', () => {
   it('get all members, use any of them, and connect again after a crash of the leader', async (t) => {
     const group = await RaftGroup.start(t, 3, GRPC)
     const route = [group.members.map(addressOf)]

@@ -9,7 +9,7 @@ import { testFolder } from '../harness/test-end.ts'
 import { TestMachine } from '../harness/test-machine.ts'
 
 describe('a single broker', () => {
-  it('becomes the first shard while it runs, and its backups continue when shards come and go [sweep]', async (t) => {
+  it('becomes the first shard while it runs, and its backups continue when shards come and go', async (t) => {
     const [machine, backups] = [await TestMachine.create(t), testFolder(t)]
     const backUp = async (): Promise<void> => {
       const { code, stderr, stdout } = await new ServerProcess(t, [

@@ -10,7 +10,7 @@ import { deleteRaftFolder, forgetGroup, NamedGroups, retire } from './named-grou
 const REPLACED = /fenced: its group \w+ was replaced/
 const KEPT_OUT = /fenced: its store is of group \w+, but group \w+ at .* has the name broker-a/
 
-describe('members that a manual recovery has given up', () => {
+describe('members that a manual recovery has given up [sweep]', () => {
   it('never lead again, also if they start first, or reach nobody later', async () => {
     const site = new NamedGroups()
     const [kept, ...lost] = await site.begin()
@@ -122,7 +122,7 @@ describe('members that a manual recovery has given up', () => {
   })
 })
 
-describe('a group in service', () => {
+describe('a group in service [sweep]', () => {
   for (const isEmbedded of [false, true])
     it(`keeps its name from a member on another store, with ${isEmbedded ? 'embedded NameServers' : 'a NameServer that loses its disk'}`, async () => {
       const site = new NamedGroups(isEmbedded)
@@ -234,7 +234,7 @@ describe('ternmq broker recover', () => {
     assert.equal((await site.run('topic status late')).exitCode, 0)
   })
 
-  it('returns the name to a whole group, after another one has taken it during an outage', async () => {
+  it('returns the name to a whole group, after another one has taken it during an outage [sweep]', async () => {
     const site = new NamedGroups()
     const group = await site.begin()
     retire(group)
