@@ -99,7 +99,14 @@ async function runLongTier(chosen, commit, run) {
     secondsLeft: () => endS - process.uptime(),
     run: async (piece) => {
       const result = await run(piece)
-      if (result.failed === 0 && commit) recordPass(result, commit)
+      if (result.failed > 0) return
+      // some suites read their files from the working tree, which can change during a run
+      if (commit && cleanCommit() === commit) recordPass(result, commit)
+      else print(`--- The pass of ${piece.name} is not recorded, because the working tree has changed.`)
+      if (result.wallS > 60 * PIECE_MINUTES_MAX)
+        print(
+          `--- ${piece.name} took over ${PIECE_MINUTES_MAX} minutes. Split it, unless the machine was busy.`,
+        )
     },
   })
   if (left.length === chosen.length)

@@ -26,6 +26,7 @@ export const pieces = [
   suite('packed-nest', 'test:packed -- nest-new-12-cjs nest-new-12-esm'),
   suite('upgrade-stores', 'test:upgrade -- --full --only stores,rollbacks'),
   suite('upgrade-rolling', 'test:upgrade -- --full --only rolling'),
+  npm('sweeps-machine', 'test:sweeps -- --short'),
   suite('sweeps-long', 'test -- --tier long'),
   ...split(3, (part) => suite('interop', `test:interop -- --part ${part}`)),
   ...split(2, (part) => suite('kafka', `test:kafka -- --part ${part}`)),

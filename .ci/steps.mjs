@@ -21,12 +21,13 @@ const unlessPassed = (piece, paths, step) => ({ ...step, unlessPassed: { piece, 
 
 /**
  * The stages that all steps and pieces require.
- * @param isClean whether the packages are installed again, even if they are there
+ * @param isClean whether the packages are installed again, even if they are current
  * @param isLong whether the tools of the long tier are installed too
  */
 export function setup({ isClean, isLong }) {
   const required = (name, command) => ({ name, command, hasNoTests: true, isRequired: true })
-  const install = isClean ? 'npm ci' : '{ [ -d node_modules ] || npm ci; } && npm run --silent build'
+  const isCurrent = isClean ? 'false' : '[ node_modules/.package-lock.json -nt package-lock.json ]'
+  const install = `if ${isCurrent}; then npm run --silent build; else npm ci; fi`
   return [
     [
       [required('install', `unset CI_BUILT; ${install}`)],
@@ -86,12 +87,24 @@ export const stages = [
     [
       unlessPassed(
         'packed-full',
-        ['package.json', 'package-lock.json', 'scripts/bundle*', 'scripts/packed*', 'scripts/types.mjs'],
+        [
+          'package*.json',
+          'scripts/bundle*',
+          'scripts/packed*',
+          'scripts/types.mjs',
+          'src/nestjs',
+          'src/testing',
+          'docs/clients/testing.md',
+        ],
         slow(npm('packed', 'test:packed -- --short')),
       ),
     ],
     [
-      unlessPassed('deploy-full', ['deploy', 'test/deploy'], suite('deploy', 'test:deploy -- --short')),
+      unlessPassed(
+        'deploy-full',
+        ['deploy', 'scripts/manifests.mjs', 'src/server/config', 'test/deploy'],
+        suite('deploy', 'test:deploy -- --short'),
+      ),
       unlessPassed(
         'browser-full',
         ['dashboard', 'src/dashboard', 'test/browser'],

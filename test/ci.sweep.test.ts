@@ -117,11 +117,12 @@ describe('.ci/run', { skip: process.platform !== 'linux' }, () => {
     const pieces = [
       { name: 'good', command: PASS },
       { name: 'empty', command: 'true' },
+      { name: 'edits', command: `touch untracked.ts; ${PASS}` },
     ]
-    const { recorded, run, write } = project(t, { pieces })
+    const { recorded, run } = project(t, { pieces })
     assert.equal(run(['--oldest', '1']).status, 1)
     assert.equal(run(['empty']).status, 1)
-    write('untracked.ts', '')
+    assert.equal(run(['edits']).status, 0)
     assert.equal(run(['good']).status, 0)
     assert.deepEqual(recorded(), {})
   })

@@ -266,7 +266,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member confirms entries without syncing their messages',
     part: 'raft',
-    seed: 0,
     file: 'replication/raft/log/raft-log.js',
     find: 'hasMessages && log.datasync()',
     replace: 'false',
