@@ -230,10 +230,21 @@ export class ClusterSchedule {
       this.#notes.trail.count(this.#broker.disk.opCount)
       if (this.#slave?.disk.hasCrashed) this.#slave.crash('kill')
       if (this.#broker.disk.hasCrashed) this.#crash(below(this.#random, 2) === 0 ? 'kill' : this.#powerLoss())
+      this.#rebuildSlave()
       this.#stage.histories.watchBroker(this.#stage.isCalm)
       this.#checkCommitted()
       if (this.#stage.failure !== undefined) throw this.#stage.failure
     }
+  }
+
+  /** After damage without a checksum, the slave stops until an operator has chosen a copy (docs/operations/repair.md). */
+  #rebuildSlave(): void {
+    if (!this.#damage.isWithoutChecksum) return
+    const problem = this.#slave?.system?.broker?.replication?.status().self.problem
+    if (!problem?.includes('either may be damaged')) return
+    this.#notes.tally.add('slave rebuilt after damage without a checksum')
+    this.#damage.isWithoutChecksum = false
+    this.#slave?.loseDisk()
   }
 
   async #until(isSo: () => boolean, what: string, withinMs = 60_000): Promise<void> {

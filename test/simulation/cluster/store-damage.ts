@@ -1,9 +1,11 @@
+import assert from 'node:assert/strict'
 import { basename } from 'node:path'
 import { PAGE_BYTES } from '#ternmq/base/host/simulated/page-image.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Disk } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { declared } from '../declared-files.ts'
+import { checksummedEnd } from '#ternmq/store/checksums/saved-checksums.ts'
+import { declared, STORE } from '../declared-files.ts'
 import {
   contentOf,
   type Damage,
@@ -14,6 +16,7 @@ import {
   planDamage,
 } from '../machine/file-faults.ts'
 import type { World } from '../machine/machine.ts'
+import { silent } from '../schedules.ts'
 import { isLogFile, LOG_FOLDER, startOf } from './replica-state.ts'
 import type { ServerMachine } from './server-machine.ts'
 
@@ -32,6 +35,8 @@ interface Unrepaired {
  * that all replicas are complete before, so that each message keeps an intact copy.
  */
 export class StoreDamage {
+  /** Whether a killed process had saved no checksum for a damaged byte of its log. Two replicas cannot tell which copy is right. */
+  isWithoutChecksum = false
   readonly #world: World
   readonly #unrepaired = new Map<ServerMachine, Unrepaired>()
   /** The names of damaged segments. */
@@ -80,6 +85,8 @@ export class StoreDamage {
     const damage = this.#plan(machine, FILE_FAULTS, folder)
     if (!damage) return false
     this.#note(machine, damage)
+    if (isLogFile(damage.path) && damage.fault === 'flipped')
+      this.isWithoutChecksum = startOf(damage.path) + damage.at >= savedChecksumsEnd(machine)
     machine.crash('kill')
     inflict(machine.disk, damage)
     return true
@@ -137,6 +144,11 @@ export class StoreDamage {
     else this.#hit.add(machine)
     if (path.startsWith(LOG_FOLDER) && !isLogFile(path)) this.#segments.set(machine, basename(path))
   }
+}
+
+function savedChecksumsEnd({ disk, system }: ServerMachine): number {
+  const fileBytes = system?.broker?.store.log.files.fileBytes ?? assert.fail('the broker does not run')
+  return checksummedEnd({ disk, fileBytes, logger: silent, rootDir: STORE })
 }
 
 function isUnused(path: string, logEnd: number): boolean {
