@@ -3,6 +3,8 @@ import { describe, it } from 'node:test'
 import { readFile, replaceFileSync } from '../base/atomic-file.ts'
 import { MemoryDisk } from '../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { RELEASE, RELEASE_0_2 } from '../base/release.ts'
+import { checkStoreFormat, writeStoreFormat } from './store-format.ts'
 import { StoreInspector } from './store-inspector.ts'
 import { TEST_START_MS, TestStore, testHost } from './test-kit/test-store.ts'
 
@@ -43,6 +45,14 @@ describe('the format of a store', () => {
     assert.throws(() => open(disk), { kind: 'storeTooNew', message })
     assert.throws(() => new StoreInspector({ disk }, '/store').inspect(), { kind: 'storeTooNew', message })
     assert.deepEqual(disk.listSync('/store'), before)
+  })
+
+  it('names a version that also supports the feature level', async () => {
+    const disk = await stopped()
+    writeStoreFormat(disk, '/store', { format: 4, level: RELEASE.level, levelMin: RELEASE.level, used: [] })
+    assert.throws(() => checkStoreFormat({ disk, release: RELEASE_0_2 }, '/store'), {
+      message: `the store in /store has format 4, which needs TernMQ ${RELEASE.version} or newer`,
+    })
   })
 
   it('is read as editors save it, and without a required version', async () => {

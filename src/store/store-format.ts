@@ -64,7 +64,7 @@ export function writeStoreFormat(disk: Disk, rootDir: string, features: GroupFea
     (highest, { level }) => Math.max(highest, level),
     features.format,
   )
-  const content = { format, features, neededVersion: FIRST_VERSIONS[format] }
+  const content = { format, features, neededVersion: FIRST_VERSIONS[Math.max(format, features.levelMin)] }
   file.replaceSync(content)
   // an older program would open the store with the old backup file if the new file were damaged
   if (disk.statSync(backupOf(file.path))) file.replaceSync(content, true)
