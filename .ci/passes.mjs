@@ -6,13 +6,16 @@ export const PASSES_FILE = '.ci/passes.json'
 
 /** @returns by the name of a piece: commit, date, seconds, cpuSeconds, and the seed if it has one */
 export function readPasses() {
-  // editors on Windows can add a byte order mark
-  const text = readFileSync(PASSES_FILE, 'utf8').trim()
   try {
-    return JSON.parse(text)
+    // editors on Windows can add a byte order mark, which `trim` removes
+    const passes = JSON.parse(readFileSync(PASSES_FILE, 'utf8').trim())
+    for (const [name, { commit, date, seconds }] of Object.entries(passes))
+      if (!commit || Number.isNaN(Date.parse(date)) || !(seconds >= 0))
+        throw new Error(`${name} must have commit, date and seconds`)
+    return passes
   } catch (cause) {
-    const advice = 'After a merge, keep the later line of each piece'
-    throw new Error(`${PASSES_FILE} is not valid JSON. ${advice}: ${cause.message}`, { cause })
+    const advice = 'After a merge, keep the later line of each piece. To begin anew, write {} into the file'
+    throw new Error(`Cannot read ${PASSES_FILE}: ${cause.message}. ${advice}.`, { cause })
   }
 }
 

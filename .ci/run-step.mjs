@@ -16,6 +16,7 @@ const running = new Set()
 
 /** Stops the steps that still run. */
 export function stopSteps() {
+  if (running.size > 0) print('--- Interrupted. The running steps are stopped.')
   for (const child of running) child.kill('SIGTERM')
 }
 

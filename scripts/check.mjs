@@ -3,7 +3,7 @@ import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
-import { parseArgs } from 'node:util'
+import { readArguments, refuse } from './arguments.mjs'
 import { cpuSeconds } from './cpu-seconds.mjs'
 
 const HELP = `npm run check -- [options] [PATH...]
@@ -14,10 +14,10 @@ const HELP = `npm run check -- [options] [PATH...]
 
 const SEED_COUNT = 2
 
-const { values, positionals } = parseArgs({
-  options: { base: { type: 'string' }, list: { type: 'boolean' }, help: { type: 'boolean' } },
-  allowPositionals: true,
-})
+const { values, positionals } = readArguments(
+  { base: { type: 'string' }, list: { type: 'boolean' }, help: { type: 'boolean' } },
+  HELP,
+)
 if (values.help) process.stdout.write(HELP)
 else process.exitCode = await main()
 
@@ -40,7 +40,8 @@ async function main() {
 function givenPath(path) {
   // npm runs this in the root
   const name = relative('.', resolve(process.env.INIT_CWD ?? '.', path)).replaceAll('\\', '/')
-  return existsSync(name) ? name : refuse(`${path} is no file or folder inside the repository`)
+  const isInside = existsSync(name) && !name.startsWith('..')
+  return isInside ? name : refuse(`${path} is no file or folder below the root of the repository`)
 }
 
 function changedPaths() {
@@ -130,9 +131,4 @@ async function runInOrder(steps) {
 
 function print(line) {
   process.stdout.write(`${line}\n`)
-}
-
-function refuse(reason) {
-  process.stderr.write(`${reason}\n`)
-  process.exit(2)
 }

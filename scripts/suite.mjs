@@ -47,7 +47,7 @@ const words = process.argv.slice(2)
 const [first = '--help', second = '-'] = words
 const hasParts = Object.keys(SUITES).some((each) => each.startsWith(`${first} `))
 const name = hasParts && !second.startsWith('-') ? `${first} ${second}` : first
-const usage = `npm run suite -- NAME [options]. A suite prints its options with --help.
+const usage = `npm run suite -- NAME [options]. If a suite has options, --help prints them.
 Suites: ${Object.keys(SUITES).join(', ')}\n`
 
 if (name === '--help') process.stdout.write(usage)

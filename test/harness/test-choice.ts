@@ -54,7 +54,7 @@ export const TEXT_TESTS = ['docs', 'reliability-page', 'architecture']
 
 /** Besides the layers below the gateways, all tests depend on these. */
 const SHARED =
-  /^(engine\/|package(-lock)?\.json$|tsconfig|scripts\/(build|bundle|code-cache|test)|test\/harness\/)/
+  /^(engine\/|package(-lock)?\.json$|tsconfig|scripts\/(build|bundle|code-cache|test)|test\/(harness|fixtures)(\/|$))/
 
 /**
  * @param paths changed, added or deleted files, or folders, relative to the root

@@ -67,6 +67,9 @@ const commands = [
 
 const chosen = process.argv.length > 2 ? [process.argv.slice(2).join(' ')] : commands
 const ending = new Ending()
+// the tmux server is in a session of its own, which these signals do not reach
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.once(signal, () => ending.run().finally(() => process.exit(130)))
 await runSuite('terminal', async (report) => {
   if (spawnSync('tmux', ['-V']).error) return report.skip('layout', 'tmux is not installed')
   const { namesrv } = await BrokerProcess.start(ending)
