@@ -17,7 +17,8 @@ const cluster = (name, words) =>
 
 export const pieces = [
   npm('packed-full', 'test:packed'),
-  suite('deploy-full', 'test:deploy'),
+  // its images get a copy of Node.js, and that of conda-forge requires its own libraries
+  npm('deploy-full', 'test:deploy'),
   suite('browser-full', 'test:browser'),
   { ...npm('release', 'release -- --check'), hasNoTests: true },
   suite('soak', 'bench -- soak'),

@@ -103,7 +103,7 @@ export const stages = [
       unlessPassed(
         'deploy-full',
         ['deploy', 'scripts/manifests.mjs', 'src/server/config', 'test/deploy'],
-        suite('deploy', 'test:deploy -- --short'),
+        npm('deploy', 'test:deploy -- --short'),
       ),
       unlessPassed(
         'browser-full',
