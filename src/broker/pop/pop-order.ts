@@ -145,18 +145,12 @@ export class PopOrder implements MetadataTable {
 
   /** Called when the wall clock was set. Keeps the remaining invisible times. */
   clockSet(byMs: number): void {
-    for (const [key, queues] of this.#table) {
-      for (const [queueId, info] of queues) {
-        const visibleMs = new Map(
-          info.queueOffsets.map((offset) => [offset, visibleMsOf(info, offset) + byMs] as const),
-        )
-        this.#set(queueOf(key, queueId), {
-          ...info,
-          visibleMs,
-          lastConsumeMs: info.lastConsumeMs + byMs,
-        })
-      }
-    }
+    this.#shift(() => byMs)
+  }
+
+  /** Called at a start. A pop with a time in the future counts as made now, because the clock was set back since. */
+  limitTo(nowMs: number): void {
+    this.#shift(({ lastConsumeMs }) => Math.min(0, nowMs - lastConsumeMs))
   }
 
   /** Called when the group starts at another offset. Releases all messages of the queue. */
@@ -198,6 +192,19 @@ export class PopOrder implements MetadataTable {
   content(): FastJsonObject {
     this.#unshared = new WeakSet()
     return consumerOrderTableJson([...this.#table])
+  }
+
+  #shift(shiftOf: (info: OrderInfo) => number): void {
+    for (const [key, queues] of this.#table) {
+      for (const [queueId, info] of queues) {
+        const byMs = shiftOf(info)
+        if (byMs === 0) continue
+        const visibleMs = new Map(
+          info.queueOffsets.map((offset) => [offset, visibleMsOf(info, offset) + byMs] as const),
+        )
+        this.#set(queueOf(key, queueId), { ...info, visibleMs, lastConsumeMs: info.lastConsumeMs + byMs })
+      }
+    }
   }
 
   #find(queue: GroupQueue): OrderInfo | undefined {

@@ -99,6 +99,22 @@ describe('PopService', () => {
     assert.deepEqual([...outcomes], ['offset 0, counts 0', 'offset 1, counts 1'])
   })
 
+  for (const isOrdered of [false, true])
+    it(`keeps the invisible time if the clock is behind after a restart, ${isOrdered ? 'in' : 'without'} order`, async () => {
+      const clock = new VirtualClock(TEST_START_MS)
+      const disk = new FaultyDisk({ clock })
+      const pops = await setUp(1, { host: testHost(disk, clock) })
+      assert.deepEqual(await pops.bodies({ isOrdered }), ['m0'])
+      await pops.test.close()
+      const host = testHost(disk.afterProcessKill(), new VirtualClock(TEST_START_MS - 3_600_000))
+      const again = new TestPops(BrokerFixture.open({ host, store: { commitLogFileBytes: 64 * 1024 } }))
+      await again.test.clock.advance(9_900)
+      assert.deepEqual(await again.bodies({ isOrdered }), [])
+      await again.test.clock.advance(400)
+      assert.deepEqual(await again.bodies({ isOrdered }), ['m0'])
+      await again.test.close()
+    })
+
   it('counts check points and acknowledgements under the names of BrokerStatsManager', async () => {
     const pops = await setUp()
     const [m0, m1] = (await pops.pop()) ?? []

@@ -152,6 +152,7 @@ export class PopService implements BrokerFeature {
       from === undefined ? 0 : from + 1,
     )
     this.#foreign.start()
+    this.order.limitTo(this.#parts.clock.nowMs())
     for (const [key, queues] of this.order.table) {
       const at = key.indexOf('@')
       for (const queueId of queues.keys())

@@ -125,7 +125,14 @@ export class PopRecovery {
     const offsets = this.#offsets.find(group, topic)
     if (!offsets || this.#isObsolete(group, topic, reviveOffset)) return
     const queue = this.#inFlight.queue(offsets, queueId)
-    this.#inFlight.restore(queue, given, reviveOffset)
+    const point = this.#inFlight.restore(queue, given, reviveOffset)
+    const aheadMs = given.popTimeMs - this.#clock.nowMs()
+    // The clock was set back since the pop, which must not prolong the invisible time. If that time is negative,
+    // a renewal has already subtracted the change.
+    if (point && aheadMs > 0 && given.invisibleMs > 0) {
+      point.clockSetByMs = -aheadMs
+      this.#inFlight.postpone(point, point.dueMs)
+    }
     lost.popped(queue, given.startOffset, given.queueOffsets)
   }
 
