@@ -64,6 +64,8 @@ export class AimedFaults {
   readonly #aims = new WeakMap<FaultyDisk, Aim>()
   readonly #held = new WeakSet<FaultyDisk>()
   #restsUntilMs = 0
+  /** The number of isolations and hand-overs that have not ended. */
+  #openCount = 0
 
   constructor(world: World, site: RetentionSite, tally: Tally) {
     this.#world = world
@@ -133,6 +135,10 @@ export class AimedFaults {
   #isAllowed(fault: Fault): boolean {
     const site = this.#site
     const { shape } = site.plan
+    // Together these replace a master that still runs, whose settings an operator must then change. The part
+    // `replication` has that case.
+    if (shape === 'pair' && this.#openCount > 0 && (fault === 'isolation' || fault === 'handOver'))
+      return false
     if (fault === 'isolation') return shape !== 'single'
     if (fault === 'damage') return site.problem === undefined
     if (fault !== 'handOver' && fault !== 'lostDisk') return true
@@ -149,17 +155,27 @@ export class AimedFaults {
     else if (fault === 'powerLoss') machine.crash(powerLoss())
     else if (fault === 'blackout') for (const each of machines) each.crash(powerLoss())
     else if (fault === 'stop' && machine.system) void machine.restart()
-    else if (fault === 'handOver' && successor) void site.handTo(successor)
+    else if (fault === 'handOver' && successor) void this.#handTo(successor)
     else if (fault === 'isolation') this.#isolate(leading)
     else if (fault === 'damage' && this.#victim) this.#damage(this.#victim)
     else if (fault === 'lostDisk' && this.#victim) site.replace(this.#victim)
+  }
+
+  async #handTo(successor: ServerMachine): Promise<void> {
+    this.#openCount++
+    await this.#site.handTo(successor)
+    this.#openCount--
   }
 
   #isolate(machine: ServerMachine): void {
     const { clock, network, random } = this.#world
     for (const other of this.#site.machines)
       if (other !== machine) network.partition(machine.address, other.address)
-    clock.after(1000 + below(random, 4000), () => network.healAll())
+    this.#openCount++
+    clock.after(1000 + below(random, 4000), () => {
+      network.healAll()
+      this.#openCount--
+    })
   }
 
   /** A single broker can repair only the copies of directories. The newest log files can have unconfirmed records. */
