@@ -65,7 +65,11 @@ export const pieces = [
   ...['store', 'replication', 'cluster', 'raft', 'kafka', 'spread', 'grpc', 'retention'].map((part) =>
     simulation(part),
   ),
-  ...['tiering', 'queues', 'mqtt', 'jms', 'catalogue', 'matrix'].map((part) => simulation(part)),
+  ...['tiering', 'queues', 'mqtt', 'jms', 'catalogue'].map((part) => simulation(part)),
+  ...['leader', 'follower', 'master', 'slave'].map((role) => ({
+    ...simulation('matrix', `--from $SEED --cell ^${role}:`),
+    name: `simulation-matrix-${role}`,
+  })),
   simulation('scale', '--seed $((21 + SEED % 381)) --count 1'),
   simulation('planted', ''),
 ].map((piece) => ({ minutesMax: 40, ...piece }))
