@@ -127,9 +127,9 @@ export class PopRecovery {
     const queue = this.#inFlight.queue(offsets, queueId)
     const point = this.#inFlight.restore(queue, given, reviveOffset)
     const aheadMs = given.popTimeMs - this.#clock.nowMs()
-    // The clock was set back since the pop, which must not prolong the invisible time. If that time is negative,
-    // a renewal has already subtracted the change.
-    if (point && aheadMs > 0 && given.invisibleMs > 0) {
+    // The clock was set back since the pop, which must not prolong the invisible time. A renewal since then has already
+    // subtracted the change. That shows only if the time is negative; otherwise the message returns early, as a duplicate.
+    if (point && aheadMs > 0 && given.invisibleMs >= 0) {
       point.clockSetByMs = -aheadMs
       this.#inFlight.postpone(point, point.dueMs)
     }
