@@ -239,11 +239,13 @@ export class ClusterSchedule {
 
   /** After damage without a checksum, the slave stops until an operator has chosen a copy (docs/operations/repair.md). */
   #rebuildSlave(): void {
-    if (!this.#damage.isWithoutChecksum) return
+    const range = this.#damage.withoutChecksum
+    if (!range) return
     const problem = this.#slave?.system?.broker?.replication?.status().self.problem
-    if (!problem?.includes('either may be damaged')) return
+    const offset = Number(/log offset (\d+) differs .* either may be damaged/.exec(problem ?? '')?.[1])
+    if (!(range.from <= offset && offset <= range.last)) return
     this.#notes.tally.add('slave rebuilt after damage without a checksum')
-    this.#damage.isWithoutChecksum = false
+    this.#damage.withoutChecksum = undefined
     this.#slave?.loseDisk()
   }
 

@@ -35,8 +35,8 @@ interface Unrepaired {
  * that all replicas are complete before, so that each message keeps an intact copy.
  */
 export class StoreDamage {
-  /** Whether a killed process had saved no checksum for a damaged byte of its log. Two replicas cannot tell which copy is right. */
-  isWithoutChecksum = false
+  /** From the end of the saved checksums to a flipped bit after them. Two replicas cannot tell which copy of it is right. */
+  withoutChecksum: { readonly from: number; readonly last: number } | undefined
   readonly #world: World
   readonly #unrepaired = new Map<ServerMachine, Unrepaired>()
   /** The names of damaged segments. */
@@ -86,7 +86,7 @@ export class StoreDamage {
     if (!damage) return false
     this.#note(machine, damage)
     if (isLogFile(damage.path) && damage.fault === 'flipped')
-      this.isWithoutChecksum = startOf(damage.path) + damage.at >= savedChecksumsEnd(machine)
+      this.withoutChecksum = { from: savedChecksumsEnd(machine), last: startOf(damage.path) + damage.at }
     machine.crash('kill')
     inflict(machine.disk, damage)
     return true
