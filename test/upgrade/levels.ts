@@ -29,8 +29,8 @@ export async function foundCatalogue(site: Site, level: number): Promise<void> {
   await call(RequestCode.TERN_RAISE_CATALOGUE_LEVEL, { level, first: site.brokerName })
 }
 
-/** The format of a store, and the features that it has used. */
-export function formatOf({ dir }: BrokerProcess): { format: number; used: string[] } {
-  const { format, group, used } = JSON.parse(readFileSync(join(dir, 'ternmq/format.json'), 'utf8'))
-  return { format, used: group?.used ?? used ?? [] }
+/** The format of a store, the level that a program must support, and the features that the store has used. */
+export function formatOf({ dir }: BrokerProcess): { format: number; levelMin: number; used: string[] } {
+  const { format, group, levelMin, used } = JSON.parse(readFileSync(join(dir, 'ternmq/format.json'), 'utf8'))
+  return { format, levelMin: group?.levelMin ?? levelMin ?? 1, used: group?.used ?? used ?? [] }
 }

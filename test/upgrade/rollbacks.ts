@@ -14,6 +14,7 @@ import { testFolder } from '../harness/test-end.ts'
 import { backUp, restoreBackup } from './copies.ts'
 import { FIRST_USES, LEVELS, OWN_TESTS } from './first-uses.ts'
 import { Group, SETTINGS, type Shape } from './group.ts'
+import { formatOf } from './levels.ts'
 import { Load } from './load.ts'
 import { expectRefusal } from './refusal.ts'
 import { RELEASES, type Release, THIS_BUILD, V0_1, V0_2 } from './releases.ts'
@@ -82,7 +83,9 @@ async function refuseFormat(
   await broker.stop()
 
   const { dir } = broker
-  const reason = new RegExp(`has format ${level}, which needs TernMQ ${FIRST_VERSIONS[level]} or newer`)
+  // some first uses need `cluster upgrade`, after which only this build opens the store
+  const needed = FIRST_VERSIONS[Math.max(level, formatOf(broker).levelMin)]
+  const reason = new RegExp(`has format ${level}, which needs TernMQ ${needed} or newer`)
   await expectRefusal(dir, reason, () => broker.spawn({ main }))
   const backup = ['backup', testFolder(t), '--store-path-root-dir', dir]
   await expectRefusal(dir, reason, () => new ServerProcess(t, backup, { main }))
