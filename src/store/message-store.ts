@@ -453,6 +453,21 @@ export class MessageStore extends StoreParts {
   }
 
   /**
+   * Syncs the log and the owner's tables, and notes that in the store. After that, a reboot loses nothing confirmed, even
+   * if `close` does not finish. The owner must confirm nothing more to its clients. Waits at most `syncFlushTimeoutMs`.
+   * @param syncTables resolves with whether they are durable
+   */
+  async markSynced(syncTables: () => Promise<boolean>): Promise<void> {
+    // the next start must still know of an earlier crash
+    if (!this.isOpen || (this.isUnused && !this.recovery?.wasSynced)) return
+    const mark = async (): Promise<void> => {
+      await this.checkpointer.syncLog(this.log.writtenEnd)
+      if (this.isOpen && (await syncTables()) && this.isOpen) await this.abort.markSynced()
+    }
+    await succeedsWithin(this.host, this.settings.syncFlushTimeoutMs, mark())
+  }
+
+  /**
    * Finishes all work, makes everything durable and unlocks the folder. Waits for a disk that hangs
    * for at most `syncFlushTimeoutMs`, and 1.5 s more for the last checkpoint; the next start
    * recovers then.

@@ -207,12 +207,14 @@ export abstract class Lifecycle {
     this.longRequests.stop()
     this.scope.close()
     this.refuseWaiting()
+    // runs beside the rest, which can take longer than a supervisor waits
+    const marking = this.store.markSynced(() => this.metadata.storeAll())
     for (const feature of this.#started.splice(0)) {
       const stopping = feature.stop?.()
       if (stopping) await stopping
     }
     for (const feature of this.#features) feature.close?.()
-    await this.metadata.close()
+    await Promise.all([marking, this.metadata.close()])
     await this.store.close()
   }
 

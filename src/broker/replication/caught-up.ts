@@ -89,7 +89,7 @@ export class CaughtUp {
     try {
       const note = CAUGHT_UP_FILE.in(this.#host.disk, settings.rootDir).read()
       if (!note || !recovery || recovery.lostCountMax > 0 || log.end < note.logEnd) return undefined
-      const isSynced = recovery.wasCleanStop || settings.flushDiskType === 'SYNC_FLUSH'
+      const isSynced = recovery.wasSynced || settings.flushDiskType === 'SYNC_FLUSH'
       return isSynced || isPresentBoot(this.#host, note.boot) ? note : undefined
     } catch (error) {
       this.#warn(error)

@@ -101,7 +101,7 @@ export class LogTakeover implements BrokerFeature {
     const recovery = this.#parts.settings.isRaftMember ? undefined : store.recovery
     const isIncomplete = this.ownCommits.isIncomplete && !isElected
     const isRestored = this.#takeRestored()
-    const hasCrashed = recovery?.wasCleanStop === false
+    const hasCrashed = recovery?.wasSynced === false
     const lostBoot = hasCrashed ? this.#lostBoot : undefined
     this.#isMarked = LOSS_MARK_FILE.existsIn(this.#parts.host.disk, settings.rootDir)
     const mayBeCut = this.#isMarked || (recovery?.lostCountMax ?? 0) > 0 || lostBoot !== undefined

@@ -239,7 +239,7 @@ export class CheckpointWriter {
     while (this.#isRunning) await this.#running
     this.#checkpointTimer?.cancel()
     this.#isRunning = true
-    const saved = this.#syncLog(this.#pipeline.confirmedEnd).then(() => this.#saveQueues())
+    const saved = this.syncLog(this.#pipeline.confirmedEnd).then(() => this.#saveQueues())
     const ended = (): void => {
       this.#isRunning = false
       this.#armCheckpoint(CHECKPOINT_INTERVAL_MS)
@@ -337,14 +337,14 @@ export class CheckpointWriter {
     // an empty copy can be at the offset at which its master begins. A start would take that for a lost log
     const hasLog = !this.#log.files.isEmpty
     if (positions.dispatched === this.notedOffset && !this.mark.isSet && !this.#isStopped) return
-    await this.#syncLog(positions.dispatched)
+    await this.syncLog(positions.dispatched)
     await this.#saveQueues()
     const changed = this.#isStopped ? this.#queues.open() : this.#queues.writes.recent
     await new StepRunner(this.#host.clock).run(this.queueEnds.add(changed))
     const indexedEnd = this.#pipeline.confirmedEnd
     await this.#index?.flush(indexedEnd)
     // the index and the ends of queues may refer to records that were added since
-    await this.#syncLog(indexedEnd)
+    await this.syncLog(indexedEnd)
     this.#checkOwner()
     this.#entryChecksums.write()
     await this.#checksums.save()
@@ -376,7 +376,7 @@ export class CheckpointWriter {
    * Syncs the log. At a stop, nothing else handles a failure: it is marked for the next process,
    * because the kernel would report success to it.
    */
-  async #syncLog(end: number): Promise<void> {
+  async syncLog(end: number): Promise<void> {
     try {
       while (this.#log.durableEnd < end) await this.#log.datasync()
     } catch (error) {

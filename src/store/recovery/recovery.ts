@@ -27,6 +27,8 @@ const STEP_BYTES = 1024 * 1024
 /** Result of the recovery at a start. */
 export interface RecoveryReport {
   readonly wasCleanStop: boolean
+  /** Whether the last process has stopped with all confirmed data durable, with or without a last checkpoint. */
+  readonly wasSynced: boolean
   /** Offset from which on records were checked and dispatched again. */
   readonly scannedFrom: number
   readonly scannedRecords: number
@@ -66,6 +68,8 @@ export interface RecoveryParts {
   readonly missingEnd: number
   /** Whether the last process stopped cleanly, that is without an `abort` file. */
   readonly wasCleanStop: boolean
+  /** See `RecoveryReport`. */
+  readonly wasSynced: boolean
   /** Whether a power loss may have torn the last writes. */
   readonly mayBeTorn: boolean
   /**
@@ -156,6 +160,7 @@ export function* recover(parts: RecoveryParts): Steps<RecoveryReport> {
   const lostBytes = gaps.reduce((sum, gap) => sum + gap.end - gap.from, goneBytes + (cut?.bytes ?? 0))
   return {
     wasCleanStop,
+    wasSynced: parts.wasSynced,
     scannedFrom: scan.from,
     scannedRecords: walk.recordCount - scan.strayCount,
     end: walk.end,

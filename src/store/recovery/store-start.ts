@@ -78,6 +78,7 @@ export class StoreStart {
     queues.hasBatches = hasBatchMark(disk, rootDir, usedFeatures)
     // the end of the log is checked and removed as after a crash
     const wasCleanStop = !abort.isThere && endsAt === undefined
+    const wasSynced = wasCleanStop || (abort.isMarkedSynced && endsAt === undefined)
     const { mayBeTorn } = abort
     abort.write(settings.processId, !mayBeTorn)
     const missingEnd = this.#missingEnd(lostLog)
@@ -95,7 +96,7 @@ export class StoreStart {
     const shortQueues: ConsumeQueue[] = []
     const report = yield* recover({
       ...{ disk, clock, logger, log, queues, index, tagsCode },
-      ...{ wasCleanStop, mayBeTorn, positions, areQueuesMissing, endsAt, missingEnd },
+      ...{ wasCleanStop, wasSynced, mayBeTorn, positions, areQueuesMissing, endsAt, missingEnd },
       arePositionsOld: checkpointer.queueEnds.reaches(checkpointer.notedOffset),
       notedEnd: noted?.dispatched ?? 0,
       damage: this.#parts.damage,
