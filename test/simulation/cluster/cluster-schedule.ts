@@ -118,6 +118,8 @@ export class ClusterSchedule {
   #hasChanged = false
   /** Whether a message for retry was stored without the confirmation of the slave. */
   #hasUnsafeRetry = false
+  /** Whether the master has lost power before its damaged log was repaired. */
+  #hasLostPowerWithDamage = false
   readonly #clients: ClientMachine[]
   readonly #stage: Stage
   readonly #deliveries: Deliveries
@@ -231,6 +233,7 @@ export class ClusterSchedule {
       if (this.#slave?.disk.hasCrashed) this.#slave.crash('kill')
       if (this.#broker.disk.hasCrashed) this.#crash(below(this.#random, 2) === 0 ? 'kill' : this.#powerLoss())
       this.#rebuildSlave()
+      this.#promoteSlave()
       this.#stage.histories.watchBroker(this.#stage.isCalm)
       this.#checkCommitted()
       if (this.#stage.failure !== undefined) throw this.#stage.failure
@@ -247,6 +250,26 @@ export class ClusterSchedule {
     this.#notes.tally.add('slave rebuilt after damage without a checksum')
     this.#damage.withoutChecksum = undefined
     this.#slave?.loseDisk()
+  }
+
+  /**
+   * To a master, damage just before a power loss looks like a torn end, which it cuts. It then refuses messages, because
+   * its slave has more. An operator follows its advice, and swaps their roles.
+   */
+  #promoteSlave(): void {
+    const [old, next] = [this.#broker, this.#slave]
+    if (!next || !this.#hasLostPowerWithDamage || !old.system?.refusal?.includes('missing here')) return
+    this.#notes.tally.add('slave promoted after damage and a power loss')
+    this.#hasLostPowerWithDamage = false
+    this.#hasChanged = true
+    this.#stage.ledger.masterChanged()
+    this.#broker = next
+    this.#slave = old
+    next.configure(masterFlags)
+    old.configure(slaveFlags)
+    next.clock.setAhead(old.clock.aheadMs)
+    this.#endFaults()
+    for (const machine of [next, old]) machine.crash('kill')
   }
 
   async #until(isSo: () => boolean, what: string, withinMs = 60_000): Promise<void> {
@@ -413,7 +436,10 @@ export class ClusterSchedule {
   #crash(how: 'kill' | 'lost' | 'torn'): void {
     this.#notes.trail.note(how)
     this.#log.info({ how, isSync: this.#isSync }, 'CRASH')
-    if (how !== 'kill') this.#stage.ledger.powerLost()
+    if (how !== 'kill') {
+      this.#stage.ledger.powerLost()
+      this.#hasLostPowerWithDamage ||= this.#damage.intactFrom(this.#broker) > 0
+    }
     this.#broker.crash(how)
   }
 
