@@ -253,6 +253,27 @@ describe('pops from a broker that crashes', () => {
     }
   })
 
+  it('redeliver if a kill leaves the first copy, but not its retry topic', async () => {
+    const clock = new VirtualClock(TEST_START_MS)
+    const disk = new FaultyDisk({ clock })
+    const pops = CrashRun.open(disk, clock)
+    await pops.test.send({ topic: 'orders', body: 'a' })
+    await pops.pop()
+    const hasCopy = () => pops.test.broker.store.queues.existing('%RETRY%billing_orders', 0) !== undefined
+    disk.fail(({ kind, path }) => kind === 'write' && /journal|config|twins/.test(path) && hasCopy(), 'EIO')
+    // only the first write of the log succeeds, which has the copy
+    let writes = 0
+    disk.fail(
+      ({ kind, path }) => kind === 'write' && path.includes('commitlog') && hasCopy() && writes++ > 0,
+      'EIO',
+    )
+    await clock.advance(INVISIBLE_MS + 300)
+    const again = CrashRun.open(disk.afterProcessKill(), new VirtualClock(clock.nowMs()))
+    await again.test.clock.advance(5 * INVISIBLE_MS)
+    assert.deepEqual(await again.bodies(), ['a'])
+    await again.test.close()
+  })
+
   it('redeliver once if a kill leaves a copy and later check points, but not the record of the copy [sweep]', async () => {
     for (const [write, share] of [0, 1, 2].flatMap((each) =>
       [0, 0.3, 0.6, 0.9].map((part) => [each, part]),

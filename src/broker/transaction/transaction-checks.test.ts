@@ -145,6 +145,18 @@ describe('TransactionChecks', () => {
     await tx.close()
   })
 
+  it('has the topic of parked messages after a kill between the first of them and the journal', async () => {
+    const tx = TestTransactions.open({ settings: { transactionCheckMax: 1 } })
+    await tx.prepare('m')
+    await tx.rounds(1)
+    tx.disk.fail(({ kind, path }) => kind === 'write' && /journal|config|twins/.test(path), 'EIO')
+    await tx.rounds(1)
+    const next = tx.killed()
+    assert.deepEqual(await next.parked(), ['m'])
+    assert.equal(next.test.broker.topics.get(SystemTopic.TRANS_CHECK_MAX_TIME)?.readQueueNums, 1)
+    await next.close()
+  })
+
   it('parks a message without a producer before it expires in the log [sweep]', async () => {
     const retention = { ...testSettings().retention, fileReservedHours: 1 }
     const tx = TestTransactions.open({ store: { retention } })

@@ -19,6 +19,7 @@ import type { ResumedMessages } from './resumed-messages.ts'
 import type { CheckDecision, TransactionTable } from './transaction-table.ts'
 
 const HOUR_MS = 3_600_000
+const ONE_QUEUE = { readQueueNums: 1, writeQueueNums: 1 }
 
 /**
  * Number of checks after which the broker pauses, so that a million open transactions do not flood
@@ -152,10 +153,12 @@ export class TransactionChecks {
   }
 
   /**
-   * Called after a start. Adds missing markers for resumed messages if the broker crashed before it
-   * wrote them.
+   * Called after a start. Adds the topic of parked messages and the markers of resumed ones, if the broker crashed
+   * before it wrote them.
    */
-  addMissingMarkers(): void {
+  addMissing(): void {
+    const parked = this.#store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
+    if (parked && parked.maxOffset > 0) this.#topics.ensure(SystemTopic.TRANS_CHECK_MAX_TIME, ONE_QUEUE)
     for (const { origin, physicalOffset } of this.#table.halves()) {
       if (origin === physicalOffset || this.#resumed.has(origin)) continue
       if (this.#halves.recordAt(origin)?.topic === SystemTopic.TRANS_CHECK_MAX_TIME) this.#resumed.add(origin)
@@ -233,8 +236,7 @@ export class TransactionChecks {
       this.#giveUp(half)
       return
     }
-    const one = { readQueueNums: 1, writeQueueNums: 1 }
-    const { queues } = this.#topics.ensure(SystemTopic.TRANS_CHECK_MAX_TIME, one)
+    const { queues } = this.#topics.ensure(SystemTopic.TRANS_CHECK_MAX_TIME, ONE_QUEUE)
     const changes = { topic: queues, queueId: 0, preparedTransactionOffset: originMark(origin) }
     if (this.#table.end(origin, 'PARKED') !== 'end') return
     try {

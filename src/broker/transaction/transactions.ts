@@ -147,7 +147,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
     this.#queue = queue
     this.#opsEnd = store.confirmedEnd
     if (this.#table.count > 0) log.info({ count: this.#table.count }, 'found open transactions')
-    this.#checks.addMissingMarkers()
+    this.#checks.addMissing()
     // records that were lost in a power failure are replaced by new ones with the same offsets
     this.#storeProgress()
     arrivals.follow(queue, this.#follow)

@@ -14,6 +14,7 @@ import {
 import type { MessageStore } from '../../../store/message-store.ts'
 import { storedOffsets } from '../../../store/read/stored-offsets.ts'
 import { DeletionMarks } from '../../metadata/deletion-marks.ts'
+import type { TopicTable } from '../../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../../offsets/consumer-offsets.ts'
 import { propertyOf } from '../../retry/retry-record.ts'
 import type { QueueViews } from '../../view/queue-views.ts'
@@ -21,6 +22,7 @@ import type { PopCheckPoint } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
 import { LostPops } from './lost-pops.ts'
 import type { PopQueue } from './pop-queue.ts'
+import { ONE_QUEUE } from './redelivery-copy.ts'
 import type { ReviveLog, ReviveRecord } from './revive-log.ts'
 
 /**
@@ -41,6 +43,7 @@ export class PopRecovery {
   readonly #clock: Clock
   readonly #store: MessageStore
   readonly #marks: DeletionMarks
+  readonly #topics: TopicTable
   readonly #views: QueueViews
   readonly #offsets: ConsumerOffsets
   readonly #inFlight: InFlight
@@ -52,6 +55,7 @@ export class PopRecovery {
   constructor(parts: {
     clock: Clock
     store: MessageStore
+    topics: TopicTable
     views: QueueViews
     offsets: ConsumerOffsets
     inFlight: InFlight
@@ -61,6 +65,7 @@ export class PopRecovery {
     this.#clock = parts.clock
     this.#store = parts.store
     this.#marks = new DeletionMarks(parts.store)
+    this.#topics = parts.topics
     this.#views = parts.views
     this.#offsets = parts.offsets
     this.#inFlight = parts.inFlight
@@ -239,6 +244,8 @@ export class PopRecovery {
       })
       count++
     }
+    // the first copy can be in the log before its topic is in the journal
+    if (count > 0) this.#topics.ensure(topic, ONE_QUEUE)
     return count
   }
 
