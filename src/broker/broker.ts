@@ -261,6 +261,7 @@ export class Broker extends Lifecycle {
     const readersAhead = new ReadersAhead({
       ...core,
       readAtSlaves: (queue) => this.replication?.readAtSlaves?.(queue),
+      wasTold: (connectionId, queue, offset) => this.lateReaders.wasTold(connectionId, queue, offset),
     })
     const epochs = new LogEpochs(clock)
     const replication = (): Replication | undefined => this.replication

@@ -64,6 +64,11 @@ export class LateReaders {
     return offset
   }
 
+  /** Whether this is the last offset that a client has looked up in a queue. */
+  wasTold(connectionId: number, queue: TopicQueue, offset: number): boolean {
+    return this.#told.get(toldKeyOf(connectionId, queue)) === offset
+  }
+
   /** Resets the offset of a group if a pull may follow lost messages. The response can be lost, so only the next pull passes. */
   checkPull(connectionId: number, group: GroupTopicState, queue: ConsumeQueue, offset: number): void {
     if (this.#hasPassed(connectionId, group, queue) || this.#movesBack(connectionId, group, queue, offset))
@@ -103,7 +108,7 @@ export class LateReaders {
     const [{ group, topic }, { queueId }] = [state, queue]
     if (!settings.checkLateConsumers || isSystemGroup(group) || offsets.hasReset(group, topic, queueId))
       return false
-    if (this.#told.get(toldKeyOf(connectionId, queue)) === pullOffset) return false
+    if (this.wasTold(connectionId, queue, pullOffset)) return false
     const client = this.#broadcasterOf(connectionId, state)
     const checked = epochs.checkedOf(readerKeyOf(state, queue, client))
     const committed = client === '' ? state.get(queueId) : undefined

@@ -72,7 +72,6 @@ export class OffsetQueries {
       this.#readersAhead.told(group, { topic, queueId }, offset)
       return offset
     }
-    this.#readersAhead.begins(group, { topic, queueId })
     if (isZeroAllowed && this.isYoung({ topic, queueId })) return 0
     throw noOffset(group, { topic, queueId })
   }

@@ -101,6 +101,14 @@ describe('a consumer that has read messages of a lost master', () => {
     assert.equal(await pull('audit', OLD + 2), 'OFFSET_RESET 0')
   })
 
+  it('also begins again if a member has asked for that offset, or another client has looked up the end', async (t) => {
+    const { pull, test } = await start(t, 'slave')
+    const queue = { topic: 'orders', queueId: 0 }
+    assert.throws(() => test.broker.queries.consumerOffset('audit', queue, false), { kind: 'notFound' })
+    test.broker.lateReaders.told(2, queue, OLD + NEW)
+    assert.equal(await pull('audit', OLD + NEW), 'OFFSET_RESET 0')
+  })
+
   it('is not moved if it is not ahead, if its group is new, or if no message was lost [sweep]', async (t) => {
     const promoted = await start(t, 'slave')
     assert.equal(await promoted.pull('billing', OLD), `FOUND ${OLD + NEW}`)
@@ -108,6 +116,7 @@ describe('a consumer that has read messages of a lost master', () => {
     assert.throws(() => promoted.test.broker.queries.consumerOffset('late', queue, false), {
       kind: 'notFound',
     })
+    promoted.test.broker.lateReaders.told(1, queue, OLD + NEW)
     promoted.test.broker.offsets.of('late', 'orders').commit(0, OLD + NEW)
     assert.match(await promoted.pull('late', OLD + NEW), /^OFFSET_OVERFLOW_ONE/)
     for (const before of ['master', 'slave with all messages'] as const) {

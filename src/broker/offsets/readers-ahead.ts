@@ -25,9 +25,6 @@ interface OffsetsOfPull {
   readonly commitOffset: number
 }
 
-/** Maximum number of queues in which groups have begun since the start. */
-const BEGUN_MAX = 100_000
-
 /**
  * Finds consumers that have read messages which this log does not have: those of a master that was
  * lost, those that a power cut has removed, or those after a restored backup. The log has new messages
@@ -41,14 +38,13 @@ export class ReadersAhead {
   readonly #log: Logger
   readonly #offsets: ConsumerOffsets
   readonly #readAtSlaves: (queue: GroupQueue) => Promise<readonly ReadRange[]> | undefined
+  readonly #wasTold: (connectionId: number, queue: TopicQueue, offset: number) => boolean
   /** End of the log at the start. Later messages cannot have been read before. */
   #logEnd = Number.POSITIVE_INFINITY
   #untilMs = 0
   #cause: 'loss' | 'restore' = 'loss'
   /** Offsets at the start, by queue id. */
   readonly #before = new Map<GroupTopicState, readonly number[]>()
-  /** Groups and queues for which a client has asked where to begin, and there was no offset. */
-  readonly #begun = new Set<string>()
   /** Ends of the queues at the start. */
   readonly #ends = new Map<ConsumeQueue, number>()
   /** Offsets that each connection has reached since the start, by group and queue. */
@@ -62,11 +58,14 @@ export class ReadersAhead {
     readonly offsets: ConsumerOffsets
     /** See `Replication`. */
     readonly readAtSlaves: (queue: GroupQueue) => Promise<readonly ReadRange[]> | undefined
+    /** See `LateReaders`. */
+    readonly wasTold: (connectionId: number, queue: TopicQueue, offset: number) => boolean
   }) {
     this.#clock = parts.clock
     this.#log = parts.log
     this.#offsets = parts.offsets
     this.#readAtSlaves = parts.readAtSlaves
+    this.#wasTold = parts.wasTold
   }
 
   /** Whether consumers that are ahead are expected. Ends by time, as all may read from a slave. */
@@ -90,11 +89,6 @@ export class ReadersAhead {
     return logEnd === this.#logEnd && this.isExpecting
   }
 
-  /** Called when a group has no offset in a queue. It is new there, and may begin anywhere. */
-  begins(group: string, queue: TopicQueue): void {
-    if (this.isExpecting && this.#begun.size < BEGUN_MAX) this.#begun.add(keyOf(group, queue))
-  }
-
   /** Called for each result of a pull, also without messages. */
   served(group: GroupTopicState, queue: ConsumeQueue, { connectionId }: OffsetsOfPull, next: number): void {
     if (next > this.#endOf(queue)) this.#note(`${connectionId} ${keyOf(group.group, queue)}`, next)
@@ -107,7 +101,10 @@ export class ReadersAhead {
 
   /** Whether a client that commits an offset can have read the messages before it here. */
   mayCommit(connectionId: number, group: string, queue: ConsumeQueue, offset: number): boolean {
-    return this.#begun.has(keyOf(group, queue)) || offset <= this.#reachedBy(connectionId, group, queue)
+    return (
+      offset <= this.#reachedBy(connectionId, group, queue) ||
+      this.#begins(connectionId, group, queue, offset)
+    )
   }
 
   /**
@@ -119,10 +116,10 @@ export class ReadersAhead {
     const end = this.#endOf(queue)
     const pullOffset = pull.queueOffset
     if (pullOffset <= this.#reachedBy(pull.connectionId, group.group, queue)) return false
-    const before = this.#before.get(group)?.[queueId] ?? -1
-    const isNew = before < 0 && this.#begun.has(keyOf(group.group, queue))
-    if (isNew || isSystemGroup(group.group)) return false
+    if (this.#begins(pull.connectionId, group.group, queue, pullOffset) || isSystemGroup(group.group))
+      return false
     if (this.#isAsking(group.group, queue, pull)) return true
+    const before = this.#offsetBefore(group.group, queue)
     // the first offset of a group can have been lost with the master. Then its client may know it
     // after a restore, it is rather a broadcasting consumer, which must not get the whole queue again
     const unknown = this.#cause === 'loss' ? start : end
@@ -131,6 +128,17 @@ export class ReadersAhead {
     this.#log.warn({ group: group.group, topic: group.topic, queueId, pullOffset, offset }, MOVED_BACK)
     this.#offsets.reset(group.group, group.topic, queueId, offset)
     return false
+  }
+
+  /** A group that is new in a queue may begin at an offset that its client has looked up in this log. */
+  #begins(connectionId: number, group: string, queue: TopicQueue, offset: number): boolean {
+    return this.#offsetBefore(group, queue) < 0 && this.#wasTold(connectionId, queue, offset)
+  }
+
+  /** -1 if the group had none at the start. */
+  #offsetBefore(group: string, { queueId, topic }: TopicQueue): number {
+    const state = this.#offsets.find(group, topic)
+    return (state && this.#before.get(state)?.[queueId]) ?? -1
   }
 
   /** Asks the slaves whether a client has read there what it pulls next, once per offset. */
@@ -170,7 +178,7 @@ export class ReadersAhead {
 
   #stop(): void {
     this.#untilMs = 0
-    const tables = [this.#before, this.#begun, this.#ends, this.#reached, this.#asked]
+    const tables = [this.#before, this.#ends, this.#reached, this.#asked]
     for (const table of tables) table.clear()
   }
 }
