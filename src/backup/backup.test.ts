@@ -52,6 +52,17 @@ describe('a backup', () => {
     assert.deepEqual(await machine.restoredBodies('/old', { number: 1 }), bodies)
   })
 
+  it('is restored with checksums for the whole log', async () => {
+    const machine = new TestMachine()
+    const test = machine.broker({ commitLogFileBytes: 4 << 20 })
+    // more than a start adds
+    for (let count = 0; count < 20; count++) await test.send({ topic: 't', body: 'x'.repeat(1_000_000) })
+    await machine.backup()
+    await machine.restore('/new')
+    const { store } = machine.open('/new', { commitLogFileBytes: 4 << 20 }).broker
+    assert.ok(store.checksums.isProven({ from: 0, end: 4096 }))
+  })
+
   it('has the topics of a store without messages', async () => {
     const machine = new TestMachine()
     machine.broker()

@@ -6,6 +6,7 @@ import { noteRestoredMarks } from '../broker/producers/restored-marks.ts'
 import { INVENTORY_FILE } from '../store/consume-queue/queue-inventory.ts'
 import { MessageStore } from '../store/message-store.ts'
 import { ABORT_FILE } from '../store/recovery/abort-file.ts'
+import { logScrub } from '../store/scrub/log-scrub.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 import type { Job } from './job.ts'
 import type { SourceLog } from './restore-source.ts'
@@ -13,7 +14,7 @@ import type { SourceLog } from './restore-source.ts'
 /** Steps of the rebuild between two looks at the signal. */
 const STEPS_PER_BREATH = 256
 
-/** Builds queues and key index as `ternmq store rebuild` does. That checks each record again. @returns the number of records */
+/** Builds queues, key index and checksums as `ternmq store rebuild` does. That checks each record again. @returns the number of records */
 export async function rebuildQueues(
   host: Host,
   job: Job,
@@ -43,6 +44,12 @@ export async function rebuildQueues(
     saveMarks()
     const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
     await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
+    // the bytes are proven now. The scrubber would also take over damage that comes before its first pass
+    job.begin('writing checksums', log.end - from)
+    for await (const { position } of logScrub(store.log, store.checksums).check()) {
+      job.reach(Number(position) - from)
+      await job.breathe()
+    }
   } finally {
     await store.close()
   }
