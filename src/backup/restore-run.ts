@@ -5,13 +5,15 @@ import { sideBySide } from '../base/side-by-side.ts'
 import { TwinnedFile } from '../base/twinned-file.ts'
 import { RESTORED_FILE } from '../broker/replication/log-takeover.ts'
 import { CLAIM_KEY, newClaimTable } from '../broker/tier/tier-state.ts'
+import { FIRST_LEVEL } from '../protocol/model/group-features.ts'
 import { offsetName, writeAll } from '../store/files/file-sequence.ts'
 import { HandlePool } from '../store/files/handle-pool.ts'
-import { logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
+import { deletesForSpace, logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
 import { ManifestFile } from '../store/segments/manifest-file.ts'
 import { OfflineSegments } from '../store/segments/offline-segments.ts'
 import { RUNS_FOLDER } from '../store/segments/segment-files.ts'
 import { SegmentFolder } from '../store/segments/segment-folder.ts'
+import { checkStoreFormat } from '../store/store-format.ts'
 import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-settings.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import type { Job } from './job.ts'
@@ -56,15 +58,16 @@ export interface Restored {
   readonly warnings: readonly string[]
 }
 
-/** A broker without a bucket deletes its oldest messages within seconds of its start if their disk is too full. */
-function spaceWarnings({ disk }: Host, config: BackupSettings, { stores }: RestoreSource): string[] {
+/** A broker that deletes for space and has no bucket does so within seconds of its start if their disk is too full. */
+function spaceWarnings(host: Host, config: BackupSettings, { stores }: RestoreSource): string[] {
+  const { disk } = host
   const percent = (ratio: number): string => `${Math.round(ratio * 100)} %`
   for (const { dir } of stores.filter(({ log }) => log && log.files.length > 0)) {
     const settings = config.storeAt(dir)
-    const { cleanForciblyRatio, isCleanForciblyEnabled } = settings.retention
+    const { cleanForciblyRatio } = settings.retention
     const space = logSpaceOf(disk, settings)
     if (
-      isCleanForciblyEnabled &&
+      deletesForSpace(settings.retention, checkStoreFormat(host, settings.rootDir) ?? FIRST_LEVEL) &&
       usedRatioOf(space) > cleanForciblyRatio &&
       !readTable(disk, settings.rootDir, newClaimTable)?.get(CLAIM_KEY)
     )

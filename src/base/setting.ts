@@ -79,6 +79,17 @@ export function flag(fallback: boolean, about: string): Setting<boolean> {
   }
 }
 
+/** Like `flag`, with the default `auto`. */
+export function autoFlag(about: string): Setting<boolean | 'auto'> {
+  const parse = (name: string, text: string): boolean | 'auto' => {
+    const value = booleanOf(text) ?? wordOf(text, ['auto'] as const)
+    if (value !== undefined) return value
+    throw bad(name, 'true, false or auto', text)
+  }
+  const form = { form: 'auto|true|false', bounds: 'auto, true, false' }
+  return { ...flag(false, about), ...form, fallback: 'auto', parse, print: String }
+}
+
 export function word<Word extends string>(
   fallback: Word,
   words: readonly Word[],

@@ -225,9 +225,9 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     'Used share of the disk above which the broker deletes messages early, or refuses new ones',
     ['action'],
     ({ broker: { store } }) => {
-      const { cleanForciblyRatio, isCleanForciblyEnabled, warningRatio } = store.settings.retention
+      const { cleanForciblyRatio, warningRatio } = store.settings.retention
       const early =
-        isCleanForciblyEnabled && !store.isTiered ? one(cleanForciblyRatio, { action: 'delete' }) : []
+        store.deletesForSpace && !store.isTiered ? one(cleanForciblyRatio, { action: 'delete' }) : []
       return [...early, ...one(warningRatio, { action: 'refuse' })]
     },
   ),

@@ -382,6 +382,11 @@ export class MessageStore extends StoreParts {
     return this.lookup.storedMsOf(entry)
   }
 
+  /** Store time of the record that begins at a log offset, if there is one. */
+  storedMsAt(offset: number): number | undefined {
+    return this.lookup.storedMsAt(offset)
+  }
+
   /** Store time of the oldest record; undefined when there is none. */
   earliestStoredMs(): number | undefined {
     return this.lookup.earliestStoredMs()

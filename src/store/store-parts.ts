@@ -51,6 +51,7 @@ import { DiskWatch } from './retention/disk-watch.ts'
 import type { Keeper } from './retention/keeper.ts'
 import { RecordAges } from './retention/record-ages.ts'
 import { Retention } from './retention/retention.ts'
+import { deletesForSpace } from './retention/retention-plan.ts'
 import type { Scrubber } from './scrub/scrubber.ts'
 import { storeScrubber } from './scrub/store-scrubber.ts'
 import type { Segments } from './segments/segments.ts'
@@ -354,6 +355,11 @@ export abstract class StoreParts {
   /** Whether messages stay for the time of the bucket. A replica that lacks its URL can still lead, so it keeps them too. */
   get isTiered(): boolean {
     return this.tier ? this.tier.isOn : this.hasTieredGroup()
+  }
+
+  /** Whether a nearly full disk deletes messages before they expire. */
+  get deletesForSpace(): boolean {
+    return deletesForSpace(this.settings.retention, this.features.state)
   }
 
   /** Why messages are rejected now; undefined while they are accepted. */

@@ -16,7 +16,8 @@ export interface RetentionSettings {
   readonly maxUsedRatio: number
   /** Used share of the disk above which files are deleted before they expire, oldest first. */
   readonly cleanForciblyRatio: number
-  readonly isCleanForciblyEnabled: boolean
+  /** See `deletesForSpace`. */
+  readonly isCleanForciblyEnabled: boolean | 'auto'
   /** Used share of the disk above which messages are rejected. */
   readonly warningRatio: number
   /** Whether a deleted topic alone is a reason to write the first segment. Default: true. */

@@ -29,7 +29,6 @@ const MAKING_ROOM_MS = 30_000
 /** Disables all limits by disk usage, so that only a failed write reveals a full disk. */
 const noRatios = {
   diskSpaceWarningLevelRatio: '100',
-  cleanFileForciblyEnable: 'false',
 }
 
 /**

@@ -24,6 +24,8 @@ export interface UpgradePlan extends Upgrade {
   readonly address: string
   readonly obstacles: readonly string[]
   readonly adoptions: readonly Adoption[]
+  /** Set if the upgrade ends the deletion of messages for space. */
+  readonly fullDisk?: { readonly hasDeletedEarly: boolean } | undefined
 }
 
 interface UpgradeOrder {
@@ -60,12 +62,15 @@ async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan
   try {
     for (;;) {
       const afterTopic = adoptions.at(-1)?.topic
-      const { body } = await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+      const { body, extFields } = await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
         ...fields,
         afterTopic,
       })
       const page = decodeAdoptions(body)
-      if (page.length === 0) return adoptions.length === 0 ? plan : { ...plan, state: 'ready', adoptions }
+      const { hasDeletedEarly } = extFields
+      const fullDisk = hasDeletedEarly ? { hasDeletedEarly: hasDeletedEarly === 'true' } : undefined
+      if (page.length === 0)
+        return { ...plan, fullDisk, ...(adoptions.length > 0 && { state: 'ready', adoptions }) }
       pushAll(adoptions, page)
     }
   } catch (error) {

@@ -55,6 +55,7 @@ const upgrade = verb('cluster', 'upgrade', {
         ? [...lines.slice(0, QUESTION_LINES), `${more}: --dry-run lists all.`]
         : lines
     return [
+      ...fullDiskLines(levels),
       ...first(adoptionLines(levels), 'More topics change'),
       ...first(catalogues.flatMap(catalogueLines), 'More differs'),
       ...catalogueLevels.flatMap(({ notes }) => notes),
@@ -72,6 +73,7 @@ const upgrade = verb('cluster', 'upgrade', {
     if (obstacles.length > 0)
       return result(obstacles, 'Nothing was changed, because not all groups are ready.')
     const changes = [
+      ...fullDiskLines(levels),
       ...adoptionLines(levels),
       ...catalogues.flatMap(catalogueLines),
       ...catalogueLevels.flatMap(({ notes }) => notes),
@@ -184,6 +186,20 @@ function catalogueLines({ differences, keeper, notes }: AdoptionPlan): string[] 
     `The keeper of the catalogue is ${keeper}.`,
     ...notes,
     ...(findings.length > 0 ? [heading, ...findings] : []),
+  ]
+}
+
+function fullDiskLines(plans: readonly UpgradePlan[]): string[] {
+  const changing = plans.filter(({ fullDisk }) => fullDisk)
+  if (changing.length === 0) return []
+  return [
+    `With the upgrade, a full disk of ${changing.map(({ brokerName }) => brokerName).join(', ')} refuses sends instead of deleting the oldest messages. cleanFileForciblyEnable=true keeps deleting them.`,
+    ...changing
+      .filter(({ fullDisk }) => fullDisk?.hasDeletedEarly)
+      .map(
+        ({ brokerName }) =>
+          `Warning: ${brokerName} seems to delete messages for space, because its oldest ones are younger than fileReservedTime. Add space or lower that time first, or it will refuse sends.`,
+      ),
   ]
 }
 

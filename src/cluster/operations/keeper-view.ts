@@ -1,7 +1,7 @@
 import { GROUP_REPORT } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
-import { safeguardsOf } from '../../protocol/catalogue/safeguards.ts'
+import { requiredSafeguards } from '../../protocol/catalogue/safeguards.ts'
 import type { Participant } from '../catalogue/participant.ts'
 import { REQUEST_TIMEOUT_MS } from '../catalogue/survey.ts'
 import type { ClusterView, Live } from './cluster-view.ts'
@@ -19,7 +19,7 @@ export function keeperViewOf(own: Participant): ClusterView {
   return {
     catalogue,
     traits: { brokerClusterName, mappedFileSizeCommitLog, isFirst: false },
-    safeguards: () => safeguardsOf(own.seat.settings),
+    safeguards: () => requiredSafeguards(own.seat.settings, own.broker.store.features.state),
     wasGroup: (name) => catalogue.table.log.entry(GROUPS.name, name) !== undefined,
     reportOf: (group) => own.groups.call(group, GROUP_REPORT, undefined, REQUEST_TIMEOUT_MS),
     async live() {

@@ -1,4 +1,5 @@
 import { type JsonFields, readText } from '../json/json-fields.ts'
+import { type GroupFeatures, keepsMessagesAt } from '../model/group-features.ts'
 
 /** Values of the settings that protect messages or restrict access. A name that one side lacks is not compared. */
 export type Safeguards = Readonly<Record<string, string>>
@@ -11,7 +12,7 @@ function rising(...values: string[]): (value: string) => number {
 /** A higher rank is safer. */
 const RANKS = new Map<string, (value: string) => number>([
   ['fileReservedTime', Number],
-  ['cleanFileForciblyEnable', rising('false')],
+  ['cleanFileForciblyEnable', rising('auto', 'false')],
   ['flushDiskType', rising('SYNC_FLUSH')],
   ['raftAckFrom', rising('DISK')],
   ['authenticationEnabled', rising('true')],
@@ -26,6 +27,13 @@ const RANKS = new Map<string, (value: string) => number>([
 export function safeguardsOf(settings: object): Safeguards {
   const chosen = Object.entries(settings).filter(([name]) => RANKS.has(name))
   return Object.fromEntries(chosen.map(([name, value]) => [name, String(value)]))
+}
+
+/** What a group requires of a new broker. At the group's level, `auto` means the same as `true` or `false`. */
+export function requiredSafeguards(settings: object, features: GroupFeatures): Safeguards {
+  const own = safeguardsOf(settings)
+  const [given, same] = keepsMessagesAt(features) ? ['false', 'auto'] : ['auto', 'true']
+  return own.cleanFileForciblyEnable === given ? { ...own, cleanFileForciblyEnable: same } : own
 }
 
 /** Returns the names whose offered value is less safe than the wanted one. */

@@ -38,6 +38,17 @@ export function isTableFeature(name: string): boolean {
   return TABLE_FEATURES.some((feature) => feature.name === name)
 }
 
+/** From this level on, `cleanFileForciblyEnable=auto` deletes no message for space. */
+export const KEEPING_LEVEL = 12
+
+/** Whether a full disk deletes no message by default. A RocketMQ slave lowers `level`, but does not change this. */
+export function keepsMessagesAt({
+  level,
+  tableLevel = level,
+}: Pick<GroupFeatures, 'level' | 'tableLevel'>): boolean {
+  return tableLevel >= KEEPING_LEVEL
+}
+
 export function isRocketmq(release: Release | undefined): boolean {
   return release?.version === ROCKETMQ.version
 }

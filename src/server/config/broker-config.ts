@@ -3,6 +3,7 @@ import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import { featureOfQuotas } from '../../broker/quotas/quota-rules.ts'
 import type { Advertised } from '../../cluster/process-parts.ts'
+import { KEEPING_LEVEL } from '../../protocol/model/group-features.ts'
 import { LOG_FOLDER } from '../../store/files/store-layout.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
 import type { LiveConfig } from './live-config.ts'
@@ -127,7 +128,13 @@ export function brokerSettingsOf(config: Config, { direct, host, ip, port }: Adv
 
 /** Passes a broker the settings that it does not read by itself, now and after each change. */
 export function followConfig(config: LiveConfig, broker: Broker): void {
-  config.onAccepted = ({ quotas = '' }) => {
+  config.onAccepted = ({ cleanFileForciblyEnable, quotas = '' }) => {
+    // an older program could not read the stored value
+    if (cleanFileForciblyEnable === 'auto' && broker.store.features.state.levelMin < KEEPING_LEVEL)
+      throw new MqError(
+        'badSetting',
+        'cleanFileForciblyEnable must be true or false until you run: ternmq cluster upgrade',
+      )
     const feature = featureOfQuotas(quotas)
     if (feature) broker.store.features.use(feature)
   }

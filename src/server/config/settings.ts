@@ -2,6 +2,7 @@ import { alertSettings } from '../../alerts/alert-settings.ts'
 import { MqError } from '../../base/errors.ts'
 import {
   addresses,
+  autoFlag,
   dynamic,
   flag,
   integer,
@@ -305,12 +306,20 @@ export const settings = {
     integer(75, percent, 'disk usage above which expired files are deleted at any hour'),
   ),
   diskSpaceCleanForciblyRatio: dynamic(
-    integer(85, percent, 'disk usage above which the oldest files are deleted before they expire'),
+    integer(
+      85,
+      percent,
+      'disk usage above which all dead space is freed. With cleanFileForciblyEnable, the oldest messages are deleted too',
+    ),
   ),
   diskSpaceWarningLevelRatio: dynamic(
     integer(90, percent, 'disk usage above which new messages are refused'),
   ),
-  cleanFileForciblyEnable: dynamic(flag(true, 'delete files before they expire if the disk is nearly full')),
+  cleanFileForciblyEnable: dynamic(
+    autoFlag(
+      'delete messages before they expire if the disk is nearly full. auto: only below feature level 12',
+    ),
+  ),
   freeDeletedTopics: dynamic(
     flag(
       true,

@@ -46,6 +46,7 @@ export interface ReclaimedStore extends SortedStore {
   readonly expiredEnd: number
   readonly confirmedEnd: number
   readonly refusal: string | undefined
+  readonly deletesForSpace: boolean
 }
 
 export interface ReclaimerParts {

@@ -1,4 +1,5 @@
 import type { Disk, DiskSpace } from '../../base/host.ts'
+import { type GroupFeatures, keepsMessagesAt } from '../../protocol/model/group-features.ts'
 import { type RetentionSettings, type StoreSettings, writableLogDirs } from '../store-settings.ts'
 
 /** Maximum number of files deleted in one run. */
@@ -41,7 +42,7 @@ export function planRetention(
 ): RetentionPlan {
   const free = files.findIndex(({ mayBeDeleted }, index) => !mayBeDeleted || index === files.length - 1)
   const deletable = Math.min(Math.max(free, 0), FILES_PER_RUN)
-  if (isNearlyFull(now.usedRatio, settings)) {
+  if (settings.isCleanForciblyEnabled === true && now.usedRatio > settings.cleanForciblyRatio) {
     return { count: deletable, reason: 'disk nearly full' }
   }
   const isTime = settings.deleteWhen.includes(now.hour) || now.usedRatio > settings.maxUsedRatio
@@ -51,9 +52,12 @@ export function planRetention(
   return { count, reason: 'expired' }
 }
 
-/** Whether files must be deleted before they expire. */
-export function isNearlyFull(usedRatio: number, settings: RetentionSettings): boolean {
-  return settings.isCleanForciblyEnabled && usedRatio > settings.cleanForciblyRatio
+/** Whether a nearly full disk deletes messages before they expire. */
+export function deletesForSpace(
+  { isCleanForciblyEnabled }: RetentionSettings,
+  features: GroupFeatures,
+): boolean {
+  return isCleanForciblyEnabled === 'auto' ? !keepsMessagesAt(features) : isCleanForciblyEnabled
 }
 
 /** Time after its last write when a log file expires. */

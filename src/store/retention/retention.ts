@@ -12,7 +12,6 @@ import { type Loss, type ReclaimedStore, Reclaimer, type ReclaimerParts } from '
 import type { RecordAges } from './record-ages.ts'
 import {
   type FileState,
-  isNearlyFull,
   logSpaceOf,
   planRetention,
   type RetentionPlan,
@@ -126,12 +125,16 @@ export class Retention {
       // the next record hides the gap from a later start
       if (this.#ages.hasNewGap) this.#running = this.#ages.save()
       const space = logSpaceOf(this.#host.disk, this.#settings)
-      this.needsSpace = isNearlyFull(usedRatioOf(space), this.#settings.retention) && !this.#reclaimer.keeper
+      this.needsSpace = this.#mustDelete(usedRatioOf(space)) && !this.#reclaimer.keeper
       if (this.#log.files.isEmpty) this.#checkFileSize(space)
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not read the ages of log files; retrying')
     }
     this.#arm(INTERVAL_MS)
+  }
+
+  #mustDelete(usedRatio: number): boolean {
+    return this.#parts.store.deletesForSpace && usedRatio > this.#settings.retention.cleanForciblyRatio
   }
 
   /** The newest log file is never freed, so it must be able to end. */
@@ -276,7 +279,7 @@ export class Retention {
     // queue and index files can free enough
     const count = await this.#tidy(minOffset)
     if (this.#parts.store.segments.expiredEnd !== undefined && !this.#isStopped) await this.#freeEntries()
-    this.needsSpace = isExhausted && isNearlyFull(this.usedRatio(), this.#settings.retention)
+    this.needsSpace = isExhausted && this.#mustDelete(this.usedRatio())
     return count
   }
 
@@ -344,7 +347,8 @@ export class Retention {
   /** Until the feature level allows a bucket that is set, the log must keep what the bucket would. */
   #expirySettings(): RetentionSettings {
     const { retention } = this.#settings
-    if (this.#parts.store.tier?.isOn !== false) return retention
+    const { deletesForSpace, tier } = this.#parts.store
+    if (tier?.isOn !== false) return { ...retention, isCleanForciblyEnabled: deletesForSpace }
     const fileReservedHours = Math.max(retention.fileReservedHours, retention.tieredHours ?? 0)
     return { ...retention, fileReservedHours, isCleanForciblyEnabled: false }
   }
@@ -393,7 +397,7 @@ export class Retention {
   ): RetentionPlan {
     const now = { hour, usedRatio: this.usedRatio() }
     const plan = planRetention(states, now, settings)
-    if (settings.isCleanForciblyEnabled || !this.#settings.retention.isCleanForciblyEnabled)
+    if (settings.isCleanForciblyEnabled || !this.#parts.store.deletesForSpace)
       this.needsSpace = plan.reason !== 'expired'
     if (plan.reason === 'expired') return plan
     const forcibleEnd = this.#parts.store.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY

@@ -13,7 +13,6 @@ const DISK_BYTES = 4 * 1024 ** 3
 const common = {
   ...smallFiles,
   brokerName: 'broker-a',
-  cleanFileForciblyEnable: 'false',
   defaultTopicQueueNums: '4',
   diskMaxUsedSpaceRatio: '100',
   diskSpaceWarningLevelRatio: '100',

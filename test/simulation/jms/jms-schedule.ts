@@ -25,8 +25,7 @@ export class JmsSchedule {
   constructor(seed: number, notes: Notes) {
     this.#site = new EngineSite(seed, notes, {
       name: 'jms',
-      // a full disk would delete the topic's messages
-      settings: { openwireListenPort: String(OPENWIRE_PORT), cleanFileForciblyEnable: 'false' },
+      settings: { openwireListenPort: String(OPENWIRE_PORT) },
       programs: PROCESSES.map((start) => (_, machine) => start(machine, this.#stage).run()),
     })
     this.#stage = Object.assign(this.#site.stage, {

@@ -225,7 +225,6 @@ for (const shape of ['group', 'pair'] as const)
         const { rootDir } = stage.leader.store.settings
         stage.killAll()
         replaceFileSync(full.disk, '/ballast', Buffer.alloc(16 * 1024 * 1024, 1))
-        full.configure({ cleanFileForciblyEnable: 'false' })
         deleteLogFile(full, index)
         // these log files are so small that they would fit into the reserve for tables
         RESERVE_FILE.deleteIn(full.disk, rootDir)
@@ -486,7 +485,6 @@ it('a zeroed page that waits for space does not delay a later repair in place', 
   const [master, slave] = stage.machines as [ServerMachine, ServerMachine]
   const { rootDir } = stage.leader.store.settings
   master.retire()
-  master.configure({ cleanFileForciblyEnable: 'false' })
   const { disk } = master
   const path = pathsIn(disk, 'commitlog/')[0] ?? assert.fail()
   inflict(disk, { path, fault: 'zeroed', at: 8192, content: contentOf(disk, path)?.fill(0, 8192, 12_288) })

@@ -40,8 +40,7 @@ export class MqttSchedule {
     )
     this.#site = new EngineSite(seed, notes, {
       name: 'mqtt',
-      // a full disk would delete the topic's messages
-      settings: { ...MQTT_FLAGS, cleanFileForciblyEnable: 'false' },
+      settings: MQTT_FLAGS,
       programs: [...programs, this.#produce],
     })
     this.#stage = Object.assign(this.#site.stage, {

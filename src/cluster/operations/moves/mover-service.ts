@@ -3,7 +3,7 @@ import type { Scope } from '../../../base/scope.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { isMemberUp } from '../../../protocol/body/replication-status.ts'
 import { GROUP_REPORT, type GroupReport, type GroupState } from '../../../protocol/catalogue/group-report.ts'
-import { safeguardsOf } from '../../../protocol/catalogue/safeguards.ts'
+import { requiredSafeguards, safeguardsOf } from '../../../protocol/catalogue/safeguards.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { Participant } from '../../catalogue/participant.ts'
@@ -24,7 +24,10 @@ export function moveMembers(own: Participant, scope: Scope): void {
   const report = async (): Promise<GroupReport> => {
     const bytesLeft = Math.max(storedBytesOf(broker) - (await storedBytesAt(own, mover.newMember)), 0)
     // Raft members ignore that setting
-    const { flushDiskType: _ignored, ...safeguards } = safeguardsOf(seat.settings)
+    const { flushDiskType: _ignored, ...safeguards } = requiredSafeguards(
+      seat.settings,
+      broker.store.features.state,
+    )
     return { ...mover.report(), traits, bytesLeft, safeguards, copied: safeguardsOf(seat.storedSettings) }
   }
   scope.onClose(cluster.calls.serve(GROUP_REPORT, report))

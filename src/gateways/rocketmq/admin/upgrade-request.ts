@@ -1,6 +1,7 @@
 import { asChange, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
+import { fullDiskChange } from '../../../broker/admin/full-disk-change.ts'
 import { RetentionAdoption } from '../../../broker/admin/retention-adoption.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ADOPTION_LEVEL } from '../../../broker/retention/retention-rule.ts'
@@ -29,16 +30,20 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       }
       const [isDryRun, adopts] = [request.boolean('isDryRun'), request.boolean('adoptsRetention')]
       checkReplicas(broker, upgrade)
+      const extFields = fullDiskChange(broker.store, upgrade.level)
       if (upgrade.level >= ADOPTION_LEVEL && !upgrade.isForTables) {
         await broker.migration.requireRoom(broker.replication)
         const adoption = new RetentionAdoption(broker)
         if (!adopts) await adoption.requireNone()
         else if (isDryRun)
-          return { body: encodeAdoptions(await adoption.page(request.optionalText('afterTopic') ?? '')) }
+          return {
+            extFields,
+            body: encodeAdoptions(await adoption.page(request.optionalText('afterTopic') ?? '')),
+          }
         else await adoption.adoptAll()
         checkReplicas(broker, upgrade)
       }
-      if (isDryRun) return {}
+      if (isDryRun) return { extFields }
       if (upgrade.isForTables) broker.store.features.upgradeTables(upgrade.level)
       else broker.store.features.upgrade(upgrade.level)
       return {}

@@ -1,0 +1,28 @@
+import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import { deletesForSpace, reservedMsOf } from '../../store/retention/retention-plan.ts'
+
+/** The fields for the dry run of an upgrade. Empty unless that level ends the deletion of messages for space. */
+export function fullDiskChange(store: MessageStore, level: number): Record<string, string> {
+  const changes =
+    store.deletesForSpace && !deletesForSpace(store.settings.retention, { ...FIRST_LEVEL, level })
+  return changes && !store.isTiered ? { hasDeletedEarly: String(hasDeletedEarly(store)) } : {}
+}
+
+/**
+ * Whether the store seems to have deleted messages for space. Older programs left no note of that. But a log file ends
+ * when the next one begins, so the first record that is kept shows the age of the last deleted file.
+ * @throws the disk's error
+ */
+function hasDeletedEarly(store: MessageStore): boolean {
+  const { expiredEnd, log, segments, settings } = store
+  if (expiredEnd === 0) return false
+  const isSorted = expiredEnd < log.minOffset
+  // segments lack the dead records, which may have been older
+  if (isSorted && store.diskUsedRatio() <= settings.retention.maxUsedRatio) return false
+  let firstMs = store.storedMsAt(log.minOffset) ?? store.lastStoreTimestampMs
+  for (const { named } of isSorted ? segments.all : [])
+    for (const { bytes, firstPosition, firstStoredMs } of named)
+      if (bytes > 0 && firstPosition >= expiredEnd) firstMs = Math.min(firstMs, firstStoredMs)
+  return firstMs > store.expiryTime(reservedMsOf(settings.retention))
+}
