@@ -156,7 +156,7 @@ describe('the members of a Raft group', () => {
   })
 
   it('delete messages before they expire only if a majority needs the space [sweep]', async (t) => {
-    const group = await RaftGroup.start(t)
+    const group = await RaftGroup.start(t, 3, { cleanFileForciblyEnable: 'true' })
     await group.topic()
     const [tool, leader] = [new RaftTool(t), group.member(0)]
     await fill(t, leader, 1)

@@ -615,6 +615,9 @@ describe('a slave whose disk is nearly full', () => {
   async function fill(isStrict: boolean) {
     const pair = await startPair(isStrict)
     const { master, scene, send, slave } = pair
+    slave.retire()
+    slave.configure({ cleanFileForciblyEnable: 'true' })
+    await scene.start([slave])
     while (brokerOf(master).store.log.end < 3 * FILE_BYTES) await send(scene.world.random.bytes(100_000))
     slave.disk.space = () => ({ totalBytes: 1e9, freeBytes: 1.3e8 })
     await scene.clock.advance(40_000)
