@@ -67,7 +67,8 @@ function diskState(problem: Problem | undefined, limit: number): Reading['state'
 
 /** Of the members that reach each other, only the first one reports that they have no leader. */
 function leaderState(brokerName: string, raft: RaftStatus): Reading['state'] {
-  if (hasLeader(raft)) return 'fine'
+  // a leader reports the members that it cannot reach
+  if (hasLeader(raft) || raft.unreachedLeader) return 'fine'
   if ((raft.members.find(isMemberUp)?.name ?? raft.name) !== raft.name) return 'undecided'
   const finding = `Member ${raft.name} of ${brokerName} has ${withoutLeader(raft)}.`
   return { severity: 'critical', finding, command: replicationOf(brokerName) }

@@ -531,6 +531,7 @@ export const chinese = {
   'The disk of {broker} is {count} % full.': '{broker} 的磁盘已使用 {count} %。',
   'The end: skip all unread messages': '最新位点：跳过所有未消费的消息',
   'The filter of the group does not match this message.': '此消息不符合消费组的过滤条件。',
+  'A network link of {broker} is broken.': '{broker} 的一条网络链路已中断。',
   'The keeper {broker} has no replicas.': '目录管理组 {broker} 没有副本。',
   'The keeper {broker} is unavailable.': '目录管理组 {broker} 不可用。',
   'The group has no offsets yet.': '此消费组还没有消费位点。',

@@ -10,6 +10,7 @@ export function hasLeader(group: RaftStatus): boolean {
 export function withoutLeader(group: RaftStatus): string {
   const { reachableCount, term, voterCount } = group
   if (group.isFenced) return 'no leader, because these members are fenced: another group has the name'
+  if (group.unreachedLeader) return `a leader, ${group.unreachedLeader}, that ${group.name} cannot reach`
   if (term === 0) return 'no leader, because none of the running members has joined a group yet'
   if (!lacksMajority(group)) return 'no leader, although a majority runs'
   return `no leader, because only ${reachableCount} of ${voterCount} voters can be reached, and ${majorityOf(voterCount)} are needed`
@@ -18,6 +19,7 @@ export function withoutLeader(group: RaftStatus): string {
 /** What to do about a group without a leader. */
 export function adviceForLeader(group: RaftStatus): string {
   if (group.isFenced) return 'start that group if it is down. If it is lost, run: ternmq broker recover'
+  if (group.unreachedLeader) return 'repair the network between their machines'
   const down = group.members.filter(({ role }) => role === 'DOWN')
   const names = down.map(({ name, raftAddress }) => `${name} (${raftAddress})`).join(', ')
   if (down.length > 0 && lacksMajority(group))

@@ -8,6 +8,7 @@ const REMEDIES: Partial<Record<TopologyProblem['kind'], string>> = {
   keeperDown: 'start the keeper. If its store is lost, run ternmq cluster recover-catalogue',
   brokerGroupDown: 'start or reconnect its brokers. If they are lost, run ternmq cluster remove-group',
   machineDown: 'start or reconnect it. If it is lost, run ternmq cluster drain-machine, then forget-machine',
+  brokenLink: 'repair the network between the two leaders',
   startFailed: 'remove the cause. The machine tries again by itself',
   operationStuck: 'remove the cause, or run ternmq cluster cancel',
 }

@@ -87,6 +87,7 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
   const { advice, reason: cause } = partsOfProblem(problem)
   const reason = cause === '' ? '' : `: ${cause}`
   const remove = `ternmq broker remove-member ${name} --broker ${group.brokerName}`
+  if (member.isCutOff) return { what, finding: cause, todo: 'repair the network between their machines' }
   if (role === 'DOWN') {
     const areOthersWell = group.members.every((each) => each === member || each.isInSync)
     const ifLost = hasLeader(group) && areOthersWell ? `. If it will not return, run: ${remove}` : ''

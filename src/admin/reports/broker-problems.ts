@@ -55,6 +55,13 @@ async function masterProblem(
 
 export function downProblems(summary: BrokerSummary, hasMaster: boolean): Problem[] {
   const { address, failure, group, isUp, problem } = summary
+  if (isCutOff(summary)) {
+    const { brokerName: broker } = group
+    const finding = `In ${broker}, the members ${problem}.`
+    return [
+      { severity: 'warning', kind: 'brokenLink', broker, address, finding, command: replicationOf(broker) },
+    ]
+  }
   if (isUp) return []
   const { reason } = partsOfProblem(failure || problem)
   const finding = `${nameOf(summary)} ${failure ? reason : `is down${reason && `: ${reason}`}`}.`
@@ -62,10 +69,14 @@ export function downProblems(summary: BrokerSummary, hasMaster: boolean): Proble
   return [{ severity: hasMaster ? 'warning' : 'critical', kind: 'brokerDown', ...about }]
 }
 
+function isCutOff({ group, member }: BrokerSummary): boolean {
+  return group.raft?.members.find(({ name }) => name === member)?.isCutOff === true
+}
+
 export function copyProblems(summary: BrokerSummary): Problem[] {
   const { address, group, isInSync, isMaster, isUp, lagBytes, lagMs = 0, problem } = summary
   const isLate = Boolean(lagBytes) && lagMs >= REPLICA_BEHIND_MS
-  if (isMaster || !(isUp ? !isInSync || isLate : lagBytes)) return []
+  if (isMaster || isCutOff(summary) || !(isUp ? !isInSync || isLate : lagBytes)) return []
   const reason = isUp ? partsOfProblem(problem).reason : ''
   const how = lagBytes ? `is ${counted(lagBytes, 'byte')} behind` : 'is not in sync with'
   const finding = `${nameOf(summary)} ${how} its ${group.raft ? 'leader' : 'master'}${reason && `: ${reason}`}.`

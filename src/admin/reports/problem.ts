@@ -10,6 +10,7 @@ export const problemKinds = [
   'machineDown',
   'startFailed',
   'brokerDown',
+  'brokenLink',
   'brokerClosed',
   'namesrvDown',
   'disk',

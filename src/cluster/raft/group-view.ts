@@ -11,13 +11,19 @@ import {
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import { groupOf, isOfOtherGroup, type MemberReport } from '../../replication/raft/links/member-report.ts'
+import {
+  groupOf,
+  isOfOtherGroup,
+  type MemberLinks,
+  type MemberReport,
+} from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
 import { SortLimit } from '../../replication/segments/sort-limit.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { ClusterNode } from '../cluster-node.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
+import { type BrokenLink, brokenLinksIn, cutOffEnd, linkText } from './broken-links.ts'
 import type { NameGuard } from './identity/name-guard.ts'
 import { LeaderExpiry } from './leader-expiry.ts'
 import type { MemberBroker } from './member-broker.ts'
@@ -73,6 +79,15 @@ export class GroupView {
     if (this.#parts.guard.fence !== '') return undefined
     const serving = this.#others.filter(({ report }) => report?.isServing && report.term >= this.#term)
     return serving.sort((one, other) => (other.report?.term ?? 0) - (one.report?.term ?? 0))[0]
+  }
+
+  get links(): MemberLinks {
+    const lost = [...this.#parts.peers.values()].filter(({ isLinked, refusal }) => !isLinked && !refusal)
+    return {
+      heard: this.#others.flatMap(({ isHeard, name }) => (isHeard ? name : [])),
+      lost: lost.map(({ name }) => name),
+      leader: this.leader?.name ?? '',
+    }
   }
 
   /** Called after each change. @returns whether there is a new leader */
@@ -166,6 +181,8 @@ export class GroupView {
     if (disagreement !== undefined) return `${group} has no leader for this member: ${disagreement}`
     if (own.roster.votersAwaited > 0)
       return `${group} is new, and accepts messages when a majority has copied its first store`
+    const link = this.#linkToLeader
+    if (link) return `${group} has the leader ${link.leader}, but ${linkText(link)}`
     const { reachableCount, voterCount } = this.#counts(own, own.roster)
     if (own.standing !== 'running' || reachableCount >= majorityOf(voterCount))
       return `${group} is electing a leader. Try again`
@@ -198,6 +215,7 @@ export class GroupView {
         name: self.name,
         term: this.#term || term,
         leader: own.isServing ? self.name : (leader?.name ?? ''),
+        unreachedLeader: own.isServing || leader ? undefined : this.#linkToLeader?.leader,
         electionCount: this.#electionCount,
         recentElectionCount: this.#recentElections.length,
         members,
@@ -255,6 +273,19 @@ export class GroupView {
     return [...this.#parts.peers.values()].filter(({ report }) => report && !this.#isForeign(report))
   }
 
+  get #brokenLinks(): BrokenLink[] {
+    const known = new Map([[this.#parts.config.dLegerSelfId, this.links]])
+    for (const { isHeard, name, report } of this.#others)
+      if (isHeard && report?.links) known.set(name, report.links)
+    return brokenLinksIn(known)
+  }
+
+  /** Set if this member is cut off from a leader that others follow. */
+  get #linkToLeader(): BrokenLink | undefined {
+    const own = this.#parts.config.dLegerSelfId
+    return this.#brokenLinks.find((link) => link.ends.includes(link.leader) && cutOffEnd(link) === own)
+  }
+
   get #otherReports(): MemberReport[] {
     return this.#others.flatMap(({ report }) => report ?? [])
   }
@@ -300,7 +331,6 @@ export class GroupView {
     const leaderEnd = own.isServing ? own.logEnd : (this.leader?.report?.logEnd ?? own.logEnd)
     const lagBytes = role === 'LEADER' ? 0 : Math.max(leaderEnd - logEnd, 0)
     const { isInSync, lagMs } = this.#lags.of(name, () => (lagBytes > 0 ? this.#ageAt(logEnd) : 0))
-    const problem = this.#problemOf(report, peer)
     return {
       ...NO_REPLICA,
       name,
@@ -319,8 +349,13 @@ export class GroupView {
       isDiverged: report?.isDiverged === true,
       isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying && !report?.lacksData,
       ...diskOf(report),
-      problem,
+      ...(this.#cutOffOf(name, report) ?? { problem: this.#problemOf(report, peer) }),
     }
+  }
+
+  #cutOffOf(name: string, report?: MemberReport): Pick<MemberStatus, 'isCutOff' | 'problem'> | undefined {
+    const link = report?.problem ? undefined : this.#brokenLinks.find((each) => cutOffEnd(each) === name)
+    return link && { isCutOff: true, problem: linkText(link) }
   }
 
   #otherGroupOf(report: MemberReport | undefined): Pick<MemberStatus, 'otherGroup'> {

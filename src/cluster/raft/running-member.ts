@@ -204,6 +204,7 @@ export class RunningMember {
         this.#bootstrap.problem ||
         memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
+      links: this.#view.links,
       preferred: this.#handOver.preferred,
       features: member?.broker.store.features.state ?? this.#features,
       isDiverged: member?.divergence !== undefined,

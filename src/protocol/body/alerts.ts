@@ -9,6 +9,7 @@ export const CATALOGUE_ALERT_KINDS = [
   'machineDown',
   'startFailed',
   'catalogueBehind',
+  'brokenLink',
   'operationStuck',
   'singleKeeper',
 ] as const

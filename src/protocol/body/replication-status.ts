@@ -92,6 +92,8 @@ export interface MemberStatus extends ReplicaStatus {
   readonly syncMs?: number
   /** Present if its syncs are persistently slower than those of the others. */
   readonly isSlow?: boolean
+  /** Present if it runs, and its `problem` is a broken link to another member. */
+  readonly isCutOff?: boolean
 }
 
 /** A Raft group, as one of its members sees it. */
@@ -103,6 +105,8 @@ export interface RaftStatus {
   readonly term: number
   /** Name of the member that accepts messages. Empty if there is none. */
   readonly leader: string
+  /** Name of a leader that other members follow, and this one cannot reach. */
+  readonly unreachedLeader?: string | undefined
   readonly voterCount: number
   /** Voters that run and are connected to this member, including itself. */
   readonly reachableCount: number
@@ -208,6 +212,7 @@ function readRaft(fields: JsonFields): RaftStatus {
     name: fields.text('name'),
     term: fields.integer('term'),
     leader: fields.text('leader'),
+    ...(fields.has('unreachedLeader') && { unreachedLeader: fields.text('unreachedLeader') }),
     voterCount: fields.integer('voterCount'),
     reachableCount: fields.integer('reachableCount'),
     electionCount: fields.integer('electionCount'),
@@ -223,6 +228,7 @@ function readRaft(fields: JsonFields): RaftStatus {
       ...(member.has('otherGroup') && { otherGroup: member.text('otherGroup') }),
       ...(member.has('syncMs') && { syncMs: member.number('syncMs') }),
       ...(member.flag('isSlow', false) && { isSlow: true }),
+      ...(member.flag('isCutOff', false) && { isCutOff: true }),
     })),
   }
 }

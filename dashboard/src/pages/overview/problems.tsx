@@ -73,6 +73,7 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     page: 'group-letters',
   },
   brokerDown: { sentence: 'Broker {broker} ({address}) does not respond.', ...toBrokers, hasCause: true },
+  brokenLink: { sentence: 'A network link of {broker} is broken.', ...toBrokers, hasCause: true },
   brokerClosed: { sentence: 'Broker {broker} is closed for producers or consumers.', hasCause: true },
   namesrvDown: { sentence: 'NameServer {address} does not respond.' },
   noMaster: { sentence: 'Broker {broker} has no master.', ...toBrokers, hasCause: true },

@@ -23,6 +23,15 @@ export interface MemberHealthReport {
   readonly isSlow?: boolean
 }
 
+/** The other members as one member sees them, by name. */
+export interface MemberLinks {
+  readonly heard: readonly string[]
+  /** Those without a connection, unless one side refuses it. */
+  readonly lost: readonly string[]
+  /** Empty if it knows no other member that leads. */
+  readonly leader: string
+}
+
 /** What each member reports to the others, a few times per second and after each change of its role. */
 export interface MemberReport extends MemberHealthReport {
   readonly standing: (typeof STANDINGS)[number]
@@ -37,6 +46,8 @@ export interface MemberReport extends MemberHealthReport {
   readonly problem: string
   /** The names in its dLegerPeers. */
   readonly peers: readonly string[]
+  /** Undefined before 0.13.0. */
+  readonly links?: MemberLinks | undefined
   /** The names in its preferredLeaderId. */
   readonly preferred: readonly string[]
   readonly features: GroupFeatures
@@ -146,6 +157,7 @@ export function decodeReport(content: Buffer): MemberReport {
   const fields = JsonFields.ofBody(content, 'report of a member')
   const last = fields.object('last')
   const committed = fields.optionalObject('committed')
+  const links = fields.optionalObject('links')
   return {
     standing: fields.word('standing', STANDINGS),
     address: fields.text('address'),
@@ -154,6 +166,7 @@ export function decodeReport(content: Buffer): MemberReport {
     processId: fields.integer('processId'),
     problem: fields.text('problem'),
     peers: fields.texts('peers'),
+    links: links && { heard: links.texts('heard'), lost: links.texts('lost'), leader: links.text('leader') },
     preferred: fields.texts('preferred'),
     features: featuresIn(fields) ?? FIRST_LEVEL,
     lineage: lineageIn(fields),
