@@ -9,6 +9,7 @@ import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import type { CatalogueStatus } from '../protocol/catalogue/status.ts'
 import type { Request, Response } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
+import { Timing } from '../replication/raft/timing.ts'
 import type { Seat } from './catalogue/participant.ts'
 import type { Participation } from './catalogue/participation.ts'
 import { PeerTrust } from './catalogue/peer-trust.ts'
@@ -51,6 +52,7 @@ export class CatalogueSeat implements Seat {
     this.peers = {
       host,
       trust,
+      timing: new Timing(config.values.raftElectionTimeoutMs),
       scope: this.scope,
       client,
       namesrvAddrs,

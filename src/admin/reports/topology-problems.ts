@@ -1,5 +1,6 @@
 import type { CATALOGUE_ALERT_KINDS } from '../../protocol/body/alerts.ts'
 import type { OperationStatus } from '../../protocol/catalogue/operations.ts'
+import { NO_LINK } from '../../protocol/catalogue/status.ts'
 import {
   type GroupState,
   groupStates,
@@ -53,7 +54,7 @@ function machineDown({ members, name }: MachineState): TopologyProblem {
 }
 
 function groupProblem(
-  { applied, health, members, name, problem, slots }: GroupState,
+  { applied, health, leader, members, name, problem, slots }: GroupState,
   revision: number,
 ): TopologyProblem | undefined {
   const about = { broker: name, command: membersOf(name) }
@@ -78,6 +79,13 @@ function groupProblem(
     const finding = `${name} has applied revision ${applied} of ${revision} of the catalogue${problem && `: ${problem}`}.`
     return { severity: 'warning', kind: 'catalogueBehind', ...about, count: revision - applied, finding }
   }
+  if (problem.startsWith(NO_LINK))
+    return {
+      severity: 'warning',
+      kind: 'brokenLink',
+      ...about,
+      finding: `The leader of ${name} at ${leader} ${problem}.`,
+    }
   const waiting = members.find((each) => each.health === 'waiting')
   if (!waiting) return undefined
   const finding = `${memberTitle(waiting)} serves no clients: ${waiting.problem}.`

@@ -8,7 +8,7 @@ import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import { WATCHERS } from '../../protocol/catalogue/watchers.ts'
 import { Follower, type News } from './follower.ts'
 import type { Participant } from './participant.ts'
-import { type Answer, askStatus, type Command, failureOf, statusesIn } from './survey.ts'
+import { type Answer, askStatus, type Command, failureOf, statusesIn, waitMs } from './survey.ts'
 
 const PROBE_MS = 1500
 
@@ -109,7 +109,7 @@ export class Followers {
       command: this.#probeOf(revision),
       more: [last],
       isEnough: serves,
-      withinMs: revision === undefined ? OVERVIEW_MS : PROBE_MS,
+      withinMs: revision === undefined ? OVERVIEW_MS : waitMs(seat.peers, PROBE_MS),
     })
     const leader = statusesIn(answers).find(serves)
     if (!leader) return withoutLeader(answers, groups.explain(answers))
@@ -150,11 +150,7 @@ export class Followers {
     const { group: keeper, isKeeper, position } = broker.catalogue
     if (!(isKeeper && seat.isLeader && clearance.isCleared)) return undefined
     const address = endpointText(broker.settings.advertised)
-    const probe = {
-      code: PROBE.code,
-      ...PROBE.encode({ clusterId: position.clusterId, revision, keeper, address }),
-    }
-    return seat.peers.trust?.signed(probe) ?? probe
+    return { code: PROBE.code, ...PROBE.encode({ clusterId: position.clusterId, revision, keeper, address }) }
   }
 
   #newsOf(status: CatalogueStatus): News {

@@ -2,7 +2,8 @@ import { MqError } from '../../base/errors.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
-import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
+import { type CatalogueStatus, NO_LINK } from '../../protocol/catalogue/status.ts'
+import { LEADER_LOST } from '../../protocol/frame/leader-lost.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { PeerCall } from '../../protocol/peer/peer-call.ts'
 import { PeerRefusal } from '../peer-calls.ts'
@@ -13,14 +14,20 @@ import {
   askStatus,
   type Command,
   REQUEST_TIMEOUT_MS,
+  type Status,
   type SurveyParts,
+  sendTo,
   statusesIn,
+  waitMs,
 } from './survey.ts'
 
 const NAMESRV_MS = 500
 
 /** A leader that is silent for this long may have been replaced. */
 const SILENT_MS = 500
+
+/** How often a leader is tried directly while a follower relays the calls. */
+const DIRECT_AGAIN_MS = 2000
 
 const FAILURES = {
   down: 'is down',
@@ -34,23 +41,44 @@ interface Wish {
   /** Addresses besides the recorded and the registered ones. */
   readonly more?: readonly string[]
   /** Ends the wait for the other members. */
-  readonly isEnough?: (status: CatalogueStatus) => boolean
+  readonly isEnough?: (status: Status) => boolean
   readonly withinMs?: number
 }
 
-/** Finds and calls the leader of any group, without the keeper. */
+/** How calls reach the leader of a group. */
+interface Way {
+  readonly leader: string
+  /** Where they are sent: to the leader, or to a follower that relays them. */
+  readonly address: string
+  /** A way is valid for one connection: after a restart, another broker can have its port. */
+  readonly connection: unknown
+}
+
+/** Finds and calls the leader of any group, without the keeper. All timeouts are given for the default `Timing`. */
 export class GroupCalls {
   readonly #parts: SurveyParts
   readonly #copy: () => EntryLog
-  /** A leader is valid for one connection: after a restart, another broker can have its port. */
-  readonly #leaders = new Map<string, { readonly address: string; readonly connection: unknown }>()
-  readonly #searches = new Map<string, Promise<string>>()
+  readonly #ways = new Map<string, Way>()
+  readonly #searches = new Map<string, Promise<Way>>()
   /** Groups whose leader is in doubt, and whose members are being asked. */
   readonly #doubted = new Set<string>()
+  /** Groups that `#watchDetour` watches. */
+  readonly #detoured = new Set<string>()
 
   constructor(parts: SurveyParts, copy: () => EntryLog) {
     this.#parts = parts
     this.#copy = copy
+  }
+
+  /** Names the leaders that only a follower of theirs connects with this broker. */
+  get linkProblem(): string | undefined {
+    const links = [...this.#detoured].flatMap((group) => {
+      const via = this.viaOf(group)
+      return via
+        ? `${this.#ways.get(group)?.leader}, the leader of ${group}, so its calls go through ${via}`
+        : []
+    })
+    return links.length > 0 ? `${NO_LINK} ${links.join('; ')}` : undefined
   }
 
   /** Like `invoke`. */
@@ -68,7 +96,7 @@ export class GroupCalls {
    * @throws MqError busy if nothing was sent; PeerRefusal. After another error, the outcome is unknown
    */
   async invoke(group: string, command: Command, timeoutMs: number): Promise<Buffer> {
-    return this.#invokeAt(await this.leaderOf(group), group, command, timeoutMs)
+    return this.#invokeAt(await this.#wayTo(group), group, command, timeoutMs)
   }
 
   /**
@@ -77,16 +105,16 @@ export class GroupCalls {
    */
   invokeAtLeader(group: string, command: Command, timeoutMs: number): Promise<Buffer> {
     const { clock } = this.#parts.host
-    const untilMs = clock.monoMs() + timeoutMs
+    const untilMs = clock.monoMs() + waitMs(this.#parts, timeoutMs)
     return new Promise((resolve, reject) => {
-      let sentTo: string | undefined
+      let sentTo: Way | undefined
       let isOver = false
       const send = async (): Promise<Buffer> => {
         sentTo = undefined
-        const address = await this.leaderOf(group)
+        const way = await this.#wayTo(group)
         if (isOver) throw new MqError('busy', `${group} has no leader`)
-        sentTo = address
-        return this.#invokeAt(address, group, command, Math.max(timeoutMs, REQUEST_TIMEOUT_MS))
+        sentTo = way
+        return this.#invokeAt(way, group, command, Math.max(timeoutMs, REQUEST_TIMEOUT_MS))
       }
       const check = (): void => {
         const leftMs = untilMs - clock.monoMs()
@@ -102,32 +130,37 @@ export class GroupCalls {
     })
   }
 
-  /** Whether another leader is known. If not, it asks the members for the next call. */
-  #isReplaced(group: string, address: string): boolean {
-    if ((this.#leaders.get(group)?.address ?? address) !== address) return true
+  /** Whether another way is known. If not, it asks the members for the next call. */
+  #isReplaced(group: string, { address, leader }: Way): boolean {
+    if ((this.#ways.get(group)?.address ?? address) !== address) return true
     if (this.#doubted.has(group)) return false
     this.#doubted.add(group)
-    const isEnough = (status: CatalogueStatus): boolean => status.address !== address && this.#leads(status)
-    void this.statusesOf(group, { isEnough, withinMs: SILENT_MS / 2 }).then((answers) => {
-      this.#doubted.delete(group)
-      const next = statusesIn(answers).find(isEnough)
-      if (next) this.#remember(group, next.address)
-    })
+    const isEnough = (status: Status): boolean => status.address !== leader && this.#leads(status)
+    void this.statusesOf(group, { isEnough, withinMs: waitMs(this.#parts, SILENT_MS / 2) }).then(
+      (answers) => {
+        this.#doubted.delete(group)
+        const next = statusesIn(answers).find(isEnough)
+        if (next) this.#remember(group, next)
+      },
+    )
     return false
   }
 
-  async #invokeAt(address: string, group: string, command: Command, timeoutMs: number): Promise<Buffer> {
-    const { client, trust } = this.#parts
+  async #invokeAt(
+    { address, leader }: Way,
+    group: string,
+    command: Command,
+    timeoutMs: number,
+  ): Promise<Buffer> {
     try {
-      const { body, code, remark } = await client.invoke(
-        address,
-        trust?.signed(command) ?? command,
-        timeoutMs,
-      )
+      const isForLeader = address !== leader
+      const { body, code, remark } = await sendTo(this.#parts, address, command, { isForLeader, timeoutMs })
       if (code === ResponseCode.SUCCESS) return body
+      // the leader may have handled the request
+      if (remark === LEADER_LOST) throw new MqError('connectionLost', `${address} responds: ${remark}`)
       throw new PeerRefusal(code, remark)
     } catch (error) {
-      if (this.#leaders.get(group)?.address === address) this.forget(group)
+      if (this.#ways.get(group)?.address === address) this.forget(group)
       throw error
     }
   }
@@ -137,36 +170,54 @@ export class GroupCalls {
    * @throws MqError busy
    */
   async leaderOf(group: string): Promise<string> {
-    const known = this.#leaders.get(group)
-    if (known?.connection && known.connection === this.#parts.client.connected(known.address))
-      return known.address
-    const search =
-      this.#searches.get(group) ?? this.#search(group).finally(() => this.#searches.delete(group))
-    this.#searches.set(group, search)
-    return search
+    return (await this.#wayTo(group)).leader
+  }
+
+  /** The follower that relays the calls to a group. Undefined if they go directly. */
+  viaOf(group: string): string | undefined {
+    const way = this.#ways.get(group)
+    return way?.address === way?.leader ? undefined : way?.address
   }
 
   forget(group: string): void {
-    this.#leaders.delete(group)
+    this.#ways.delete(group)
   }
 
-  /** Asks all members that the copy or a NameServer has. @returns by address */
+  /**
+   * Asks all members that the copy or a NameServer has. A leader that is silent for half of the time is asked through
+   * its followers too.
+   * @returns by address
+   */
   async statusesOf(
     group: string,
-    { command, isEnough, more = [], withinMs = ANSWER_MS }: Wish = {},
+    { command, isEnough, more = [], withinMs = waitMs(this.#parts, ANSWER_MS) }: Wish = {},
   ): Promise<Map<string, Answer>> {
-    const { client, clusterName, namesrvAddrs, scope } = this.#parts
+    const { client, namesrvAddrs, scope } = this.#parts
     const answers = new Map<string, Answer>()
     const asked = new Map<string, { readonly way: string | undefined; readonly end: Promise<void> }>()
+    const lacks = (address: string): boolean => typeof answers.get(address) !== 'object'
+    let isOver = false
     const done = new Promise<void>((resolve) => {
+      const take = (address: string, answer: Answer): void => {
+        if (!lacks(address) && typeof answer !== 'object') return
+        answers.set(address, answer)
+        if (typeof answer === 'object' && isEnough?.(answer)) resolve()
+      }
+      const askThrough = async ({ address: via, leader }: Status): Promise<void> => {
+        // the NameServers that this broker reaches may not list that leader
+        ask(leader)
+        await scope.sleep(withinMs / 2, asked.get(leader)?.end)
+        if (isOver || !lacks(leader)) return
+        const answer = await this.#statusAt(via, group, command, true)
+        if (typeof answer === 'object' && answer.address === leader && this.#leads(answer) && lacks(leader))
+          take(leader, { ...answer, via })
+      }
       const askNow = async (address: string): Promise<void> => {
-        if (typeof answers.get(address) === 'object') return
+        if (!lacks(address)) return
         answers.set(address, 'unreachable')
-        const answer = await askStatus(this.#parts, address, command)
-        const isOther =
-          typeof answer === 'object' && (answer.group !== group || answer.clusterName !== clusterName)
-        answers.set(address, isOther ? 'down' : answer)
-        if (!isOther && typeof answer === 'object' && isEnough?.(answer)) resolve()
+        const answer = await this.#statusAt(address, group, command)
+        take(address, answer)
+        if (!isOver && typeof answer === 'object' && this.#follows(answer)) await askThrough(answer)
       }
       // behind a port mapping, a recorded address can refuse until a NameServer has told the direct one
       const ask = (address: string): void => {
@@ -181,12 +232,20 @@ export class GroupCalls {
       })
       // the registration logs the errors of NameServers
       void scope
-        .sleep(NAMESRV_MS, Promise.allSettled(lookups))
+        .sleep(waitMs(this.#parts, NAMESRV_MS), Promise.allSettled(lookups))
         .then(() => Promise.all(Array.from(asked.values(), ({ end }) => end)))
         .then(() => resolve())
     })
     await scope.sleep(withinMs, done)
+    isOver = true
     return answers
+  }
+
+  async #statusAt(address: string, group: string, command?: Command, isForLeader = false): Promise<Answer> {
+    const answer = await askStatus(this.#parts, address, command, isForLeader)
+    const isOther =
+      typeof answer === 'object' && (answer.group !== group || answer.clusterName !== this.#parts.clusterName)
+    return isOther ? 'down' : answer
   }
 
   /** Whether a broker has another catalogue than the copy. */
@@ -220,16 +279,48 @@ export class GroupCalls {
     return status.isLeader && !this.isStranger(status) && this.#isTrusted(status)
   }
 
-  async #search(group: string): Promise<string> {
-    const isEnough = (status: CatalogueStatus): boolean => this.#leads(status)
-    const answers = await this.statusesOf(group, { isEnough })
-    const address = statusesIn(answers).find(isEnough)?.address
-    if (address === undefined) throw new MqError('busy', `${group} has no leader: ${this.explain(answers)}`)
-    this.#remember(group, address)
-    return address
+  /** A follower that relays calls sees them, so it needs the same proof as a leader. */
+  #follows(status: CatalogueStatus): boolean {
+    return !status.isLeader && status.leader !== '' && !this.isStranger(status) && this.#isTrusted(status)
   }
 
-  #remember(group: string, address: string): void {
-    this.#leaders.set(group, { address, connection: this.#parts.client.connected(address) })
+  #wayTo(group: string): Way | Promise<Way> {
+    const known = this.#ways.get(group)
+    if (known?.connection && known.connection === this.#parts.client.connected(known.address)) return known
+    const search =
+      this.#searches.get(group) ?? this.#search(group).finally(() => this.#searches.delete(group))
+    this.#searches.set(group, search)
+    return search
+  }
+
+  async #search(group: string): Promise<Way> {
+    const isEnough = (status: CatalogueStatus): boolean => this.#leads(status)
+    const answers = await this.statusesOf(group, { isEnough })
+    const leader = statusesIn(answers).find(isEnough)
+    if (leader) return this.#remember(group, leader)
+    throw new MqError('busy', `${group} has no leader: ${this.explain(answers)}`)
+  }
+
+  #remember(group: string, { address: leader, via: address = leader }: Status): Way {
+    const way = { leader, address, connection: this.#parts.client.connected(address) }
+    this.#ways.set(group, way)
+    if (address !== leader && !this.#detoured.has(group)) void this.#watchDetour(group, way)
+    return way
+  }
+
+  /** Searches again and again, until the calls to a group go directly, or it has no leader. */
+  async #watchDetour(group: string, { address: via, leader }: Way): Promise<void> {
+    const { host, scope } = this.#parts
+    host.log.warn(
+      { group, leader, via },
+      'cannot reach the leader of another group; calling it through a follower',
+    )
+    this.#detoured.add(group)
+    do {
+      await scope.sleep(DIRECT_AGAIN_MS)
+      // the next call reports the error
+      if (!scope.isClosed) await this.#search(group).catch(() => this.forget(group))
+    } while (!scope.isClosed && this.viaOf(group))
+    this.#detoured.delete(group)
   }
 }

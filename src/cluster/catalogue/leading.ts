@@ -38,7 +38,7 @@ export class Leading {
   }
 
   get problem(): string | undefined {
-    return this.#applier?.problem ?? this.feed?.problem
+    return this.#applier?.problem ?? this.feed?.problem ?? this.#own.groups.linkProblem
   }
 
   start(scope: Scope): void {
@@ -86,7 +86,7 @@ export class Leading {
       address: endpointText(settings.advertised),
       applied: this.#confirmed,
       isCleared: clearance.isCleared,
-      problem: problem ?? clearance.problem ?? '',
+      problem: problem ?? clearance.problem ?? this.#own.groups.linkProblem ?? '',
     }
   }
 

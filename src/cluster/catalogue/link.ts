@@ -6,12 +6,13 @@ import type { KeeperLink } from '../../broker/catalogue/shared-changes.ts'
 import type { HeadCall } from '../../protocol/catalogue/calls.ts'
 import type { Commit, Committed } from '../../protocol/catalogue/commit.ts'
 import type { KeeperPort } from './remote-keeper.ts'
+import { type SurveyParts, waitMs } from './survey.ts'
 
 /** Covers a hand-over and most elections, and ends before clients give up. */
 const RETRIES_MS_MAX = 1500
 const RETRY_MS = 50
 
-interface Parts {
+interface Parts extends Pick<SurveyParts, 'timing'> {
   readonly host: Pick<Host, 'clock'>
   readonly scope: Scope
   /** Returns the present keeper. */
@@ -71,7 +72,11 @@ export class Link implements KeeperLink {
     isSafe: (error: unknown) => boolean = () => true,
   ): Promise<Result> {
     const { host, keeper, scope } = this.#parts
-    for (const dueMs = host.clock.monoMs() + RETRIES_MS_MAX; ; await scope.sleep(RETRY_MS)) {
+    for (
+      const dueMs = host.clock.monoMs() + waitMs(this.#parts, RETRIES_MS_MAX);
+      ;
+      await scope.sleep(RETRY_MS)
+    ) {
       try {
         return await call(keeper())
       } catch (error) {

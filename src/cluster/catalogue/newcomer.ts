@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { SPANNING_LEVEL } from '../../protocol/catalogue/cluster.ts'
 import { CATALOGUE_NAMESPACE, type CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import type { Participant } from './participant.ts'
-import { type Answer, type Survey, statusesIn, survey } from './survey.ts'
+import { type Answer, type Survey, statusesIn, survey, waitMs } from './survey.ts'
 
 /** Another founder that has not seen this one has its catalogue within this time. */
 const RIVAL_MS = 3000
@@ -114,7 +114,8 @@ export class Newcomer {
     const nowMs = broker.host.clock.monoMs()
     if (rival !== undefined) {
       this.#rivalSeenMs ??= nowMs
-      if (rival < own.group || nowMs < this.#rivalSeenMs + RIVAL_MS) throw waiting(`${rival} may found it`)
+      if (rival < own.group || nowMs < this.#rivalSeenMs + waitMs(seat.peers, RIVAL_MS))
+        throw waiting(`${rival} may found it`)
     }
     // later levels do not change the catalogue, so they must not exclude older programs from it
     const { level, tableLevel = level } = broker.store.features.state

@@ -3,11 +3,13 @@ import type { Host } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import { decodeClusterInfo } from '../../protocol/body/cluster-info.ts'
 import { CATALOGUE_NAMESPACE, type CatalogueStatus, readStatus } from '../../protocol/catalogue/status.ts'
-import type { CommandParts } from '../../protocol/frame/remoting-command.ts'
+import { FOR_LEADER, RELAYED_ON_DEMAND } from '../../protocol/frame/for-leader.ts'
+import type { CommandParts, RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import type { Timing } from '../../replication/raft/timing.ts'
 import type { PeerTrust } from './peer-trust.ts'
 
 /** A timeout replaces the connection, so callers stop waiting earlier instead. */
@@ -26,12 +28,22 @@ export interface SurveyParts {
   readonly clusterName: string
   /** Undefined with users. */
   readonly trust?: PeerTrust | undefined
+  /** Default: that of the default `raftElectionTimeoutMs`. */
+  readonly timing?: Timing | undefined
+}
+
+/** A wait for another group grows with `raftElectionTimeoutMs`. It never shrinks, as that group can have the default. */
+export function waitMs({ timing }: Pick<SurveyParts, 'timing'>, defaultMs: number): number {
+  return Math.max(defaultMs, timing?.ms(defaultMs) ?? 0)
 }
 
 export type Command = Omit<CommandParts, 'opaque'>
 
+/** `via` is the follower that has relayed the status of a leader which this broker cannot reach. */
+export type Status = CatalogueStatus & { readonly via?: string }
+
 /** `down`: it refuses connections. `foreign`: it does not know the request, or does not accept the credentials. */
-export type Answer = CatalogueStatus | 'down' | 'unreachable' | 'foreign'
+export type Answer = Status | 'down' | 'unreachable' | 'foreign'
 
 export interface Survey {
   /** Whether a NameServer has responded, or none is set. */
@@ -52,7 +64,11 @@ export async function survey(parts: SurveyParts, known: readonly string[] = []):
   const lookups = namesrvAddrs.map(async (namesrv) => {
     const [mark, { body }] = await Promise.all([
       markAt(parts, namesrv),
-      client.invoke(namesrv, { code: RequestCode.GET_BROKER_CLUSTER_INFO }, REQUEST_TIMEOUT_MS),
+      client.invoke(
+        namesrv,
+        { code: RequestCode.GET_BROKER_CLUSTER_INFO },
+        waitMs(parts, REQUEST_TIMEOUT_MS),
+      ),
     ])
     for (const { brokerAddrs, cluster } of decodeClusterInfo(body).brokerAddrTable.values())
       if (cluster === clusterName) for (const address of brokerAddrs.values()) addresses.add(address)
@@ -60,13 +76,13 @@ export async function survey(parts: SurveyParts, known: readonly string[] = []):
     isAnswered = true
   })
   // the registration logs the errors of NameServers
-  await scope.sleep(ANSWER_MS, Promise.allSettled(lookups))
+  await scope.sleep(waitMs(parts, ANSWER_MS), Promise.allSettled(lookups))
   const isListed = isAnswered
   const sample = [...addresses]
   while (sample.length > SAMPLE_MAX) sample.splice(host.random.u32() % sample.length, 1)
   const answers = new Map<string, Answer>(sample.map((address) => [address, 'unreachable']))
   await scope.sleep(
-    ANSWER_MS,
+    waitMs(parts, ANSWER_MS),
     Promise.all(sample.map(async (address) => answers.set(address, await askStatus(parts, address)))),
   )
   return {
@@ -77,25 +93,35 @@ export async function survey(parts: SurveyParts, known: readonly string[] = []):
 }
 
 /** Returns the cluster id that a NameServer has stored. */
-export async function markAt(
-  { client, clusterName }: SurveyParts,
-  namesrv: string,
-): Promise<string | undefined> {
+export async function markAt(parts: SurveyParts, namesrv: string): Promise<string | undefined> {
   const command = {
     code: RequestCode.GET_KV_CONFIG,
-    extFields: { namespace: CATALOGUE_NAMESPACE, key: clusterName },
+    extFields: { namespace: CATALOGUE_NAMESPACE, key: parts.clusterName },
   }
-  return (await client.invoke(namesrv, command, REQUEST_TIMEOUT_MS)).extFields.value
+  return (await parts.client.invoke(namesrv, command, waitMs(parts, REQUEST_TIMEOUT_MS))).extFields.value
+}
+
+/** Sends a request as a broker. @param isForLeader see `FOR_LEADER` */
+export function sendTo(
+  parts: SurveyParts,
+  address: string,
+  command: Command,
+  { isForLeader = false, timeoutMs = REQUEST_TIMEOUT_MS },
+): Promise<RemotingCommand> {
+  const isMarked = isForLeader && RELAYED_ON_DEMAND.has(command.code)
+  const sent = isMarked ? { ...command, extFields: { ...command.extFields, [FOR_LEADER]: 'true' } } : command
+  return parts.client.invoke(address, parts.trust?.signed(sent) ?? sent, waitMs(parts, timeoutMs))
 }
 
 /** Never rejects. */
 export async function askStatus(
-  { client }: SurveyParts,
+  parts: SurveyParts,
   address: string,
   command: Command = { code: RequestCode.TERN_GET_CATALOGUE_STATUS },
+  isForLeader = false,
 ): Promise<Answer> {
   try {
-    const { body, code } = await client.invoke(address, command, REQUEST_TIMEOUT_MS)
+    const { body, code } = await sendTo(parts, address, command, { isForLeader })
     if (code === ResponseCode.SUCCESS) return readStatus(JsonFields.ofBody(body, 'catalogue status'))
     return code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED || code === ResponseCode.NO_PERMISSION
       ? 'foreign'
@@ -105,7 +131,7 @@ export async function askStatus(
   }
 }
 
-export function statusesIn(answers: ReadonlyMap<string, Answer>): CatalogueStatus[] {
+export function statusesIn(answers: ReadonlyMap<string, Answer>): Status[] {
   return [...answers.values()].filter((answer) => typeof answer === 'object')
 }
 

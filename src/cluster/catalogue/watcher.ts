@@ -51,7 +51,7 @@ export class Watcher {
     this.#parts = parts
     this.#scope = scope
     this.#remote = new RemoteKeeper({ ...parts, scope }, () => (this.#startsOver ? new EntryLog() : this.log))
-    this.#link = new Link({ host: parts.host, scope, keeper: () => this.#remote, caller: () => this.#caller })
+    this.#link = new Link({ ...parts, scope, keeper: () => this.#remote, caller: () => this.#caller })
     this.groups = this.#remote.groups
     this.caughtUp = new Promise((resolve) => {
       this.#onCaughtUp = resolve

@@ -1,7 +1,9 @@
 import { MqError, messageOf } from '../../base/errors.ts'
+import { FOR_LEADER } from '../../protocol/frame/for-leader.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { RELAY_CALL, type RelayGrant, type RelayOrder } from '../../protocol/peer/relay-call.ts'
 import type { Participant } from '../catalogue/participant.ts'
+import { waitMs } from '../catalogue/survey.ts'
 import type { ClientRelay } from '../client-relay.ts'
 import { orderFor } from './stated-client.ts'
 
@@ -17,6 +19,8 @@ const TICKETS_PER_CALL = 1000
 interface Target {
   readonly group: string
   readonly address: string
+  /** See `GroupCalls.viaOf`. */
+  readonly via: string | undefined
   /** Tickets for the next order. */
   readonly drained: string[]
   linkCount: number
@@ -34,7 +38,7 @@ export class GroupLinks {
 
   readonly connect: ClientRelay['connect'] = async (group, client) => {
     const { host, scope } = this.#parts.broker
-    const endMs = host.clock.monoMs() + WAIT_MS_MAX
+    const endMs = host.clock.monoMs() + waitMs(this.#parts.seat.peers, WAIT_MS_MAX)
     for (;;) {
       try {
         return await this.#open(group, client)
@@ -50,7 +54,9 @@ export class GroupLinks {
   async findOutdated(): Promise<void> {
     const check = async (target: Target): Promise<void> => {
       const grant = await this.#tell(target, {})
-      target.isOutdated = grant !== undefined && grant.address !== target.address
+      target.isOutdated =
+        grant !== undefined &&
+        (grant.address !== target.address || this.#parts.groups.viaOf(target.group) !== target.via)
       if (target.isOutdated) this.#targets.delete(target)
     }
     await Promise.all([...this.#targets].map(check))
@@ -60,9 +66,11 @@ export class GroupLinks {
     const { cluster, groups, seat } = this.#parts
     const order = orderFor(client, seat.settings)
     const { address, ticket } = await groups.call(group, RELAY_CALL, order, CALL_MS_MAX)
-    const connection = await cluster.client.openStream(address, RequestCode.TERN_RELAY_CLIENT, { ticket })
-    const known = [...this.#targets].find((each) => each.address === address)
-    const target = known ?? { group, address, drained: [], linkCount: 0, isOutdated: false }
+    const via = groups.viaOf(group)
+    const fields = { ticket, ...(via && { [FOR_LEADER]: 'true' }) }
+    const connection = await cluster.client.openStream(via ?? address, RequestCode.TERN_RELAY_CLIENT, fields)
+    const known = [...this.#targets].find((each) => each.address === address && each.via === via)
+    const target = known ?? { group, address, via, drained: [], linkCount: 0, isOutdated: false }
     this.#targets.add(target)
     target.linkCount++
     return {

@@ -8,12 +8,14 @@ import type { RequestSigner } from '../../protocol/frame/signature.ts'
 import { DirectAddresses } from '../../remoting/direct-addresses.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
+import type { Timing } from '../../replication/raft/timing.ts'
 import { Watcher } from '../catalogue/watcher.ts'
 
 interface Parts {
   readonly host: Host
   readonly turn: Turn
   readonly signer: RequestSigner | undefined
+  readonly timing: Timing
   readonly directory: UserDirectory
   readonly namesrvAddrs: readonly string[]
   /** See `Watcher`. */

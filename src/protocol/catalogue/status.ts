@@ -7,6 +7,9 @@ export const CATALOGUE_NAMESPACE = 'TERNMQ_CATALOGUE'
 /** Begins each refusal of a broker that has not caught up. */
 export const WAITS_FOR_CATALOGUE = 'this broker waits for the catalogue'
 
+/** Begins the problem of a leader whose calls to another one go through a follower. */
+export const NO_LINK = 'cannot reach'
+
 export const NAMESRV_WAITS = 'this NameServer waits for the users of the catalogue'
 
 /** What one broker reports about itself, in or outside a catalogue. Unknown texts are empty. */

@@ -34,12 +34,12 @@ export class MachineLink implements MachineCatalogue {
 
   /** Connects with the NameServers, credentials and certificates of a started system. */
   open(system: System): void {
-    const { host, signer, trust, turn } = system.clientParts
+    const { host, signer, timing, trust, turn } = system.clientParts
     const [dispatcher, direct] = [new RequestDispatcher(host.log), new DirectAddresses({})]
     const client = new RemotingClient({ ...host, turn, signer, dispatcher, direct })
     this.#client = client
     this.#watcher = new Watcher({
-      ...{ host, client, trust, namesrvAddrs: system.namesrvAddrs(), clusterName: this.#clusterName },
+      ...{ host, client, timing, trust, namesrvAddrs: system.namesrvAddrs(), clusterName: this.#clusterName },
       name: `machine:${this.#name}`,
       kinds: [CLUSTER.name, GROUPS.name, MACHINES.name],
       apply: this.#onChange,

@@ -24,6 +24,7 @@ import type { Listeners } from '../../gateways/contract/listeners.ts'
 import type { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { LazyTrends } from '../../monitoring/trends/lazy-trends.ts'
 import { DirectAddresses, type HomeBroker } from '../../remoting/direct-addresses.ts'
+import { Timing } from '../../replication/raft/timing.ts'
 import { Auth } from '../../security/auth.ts'
 import { securedNet } from '../../security/secured-net.ts'
 import { AUTH_FOLDER, NAMESRV_AUTH_FOLDER } from '../../security/security-files.ts'
@@ -189,10 +190,12 @@ export class System {
   /** What a further client of this process needs to call the cluster. */
   get clientParts(): Pick<ProcessParts, 'host' | 'signer' | 'turn'> & {
     readonly trust: PeerTrust | undefined
+    readonly timing: Timing
   } {
     const { config, host } = this.#options
     const signer = this.#auth?.signer
-    return { host, signer, turn: this.#turn, trust: PeerTrust.of(config.values, signer) }
+    const timing = new Timing(config.values.raftElectionTimeoutMs)
+    return { host, signer, timing, turn: this.#turn, trust: PeerTrust.of(config.values, signer) }
   }
 
   /** Undefined if TLS is off. */

@@ -4,6 +4,7 @@ import type { Clearance } from '../../cluster/clearance.ts'
 import type { UserWatchers } from '../../cluster/users/user-watchers.ts'
 import type { KvConfig } from '../../nameserver/kv-config.ts'
 import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
+import { Timing } from '../../replication/raft/timing.ts'
 import { advertisedHost } from '../config/addresses.ts'
 import type { SharedParts } from './shared-parts.ts'
 
@@ -46,7 +47,16 @@ export class UserGate {
       const address = endpointText({ host: own, port })
       const name = `NameServer ${endpointText({ host: config.values.machineName || own, port })}`
       const { directory, signer } = auth
-      this.#watchers ??= new UserWatchers({ ...this.#parts, address, directory, name, namesrvAddrs, signer })
+      const timing = new Timing(config.values.raftElectionTimeoutMs)
+      this.#watchers ??= new UserWatchers({
+        ...this.#parts,
+        address,
+        directory,
+        name,
+        namesrvAddrs,
+        signer,
+        timing,
+      })
       this.#watchers.follow(clusterNames())
       auth.view = this.#watchers.view
       if (clusterNames().length === 0) this.#isExpecting = false

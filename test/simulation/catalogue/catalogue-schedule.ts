@@ -3,6 +3,7 @@ import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { hasEnded, OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
 import { differenceOf } from '../cluster/replica-state.ts'
+import type { ServerMachine } from '../cluster/server-machine.ts'
 import { FaultSteps } from '../kafka/fault-steps.ts'
 import { SimulationClock } from '../machine/simulation-clock.ts'
 import type { Notes } from '../schedule-kind.ts'
@@ -63,6 +64,7 @@ export class CatalogueSchedule {
     await this.#done(Promise.all(Array.from({ length: USER_COUNT }, () => this.#users.create())))
     await this.#runFaults()
     await this.#audit()
+    await this.#runWithBrokenLink()
     await this.#runWithoutKeeper()
     await this.#finishDrain()
     await this.#stage.site.close()
@@ -99,6 +101,31 @@ export class CatalogueSchedule {
     this.#edits.check()
     for (const broker of site.brokers) this.#topics.check(broker)
     await this.#done(this.#users.check())
+  }
+
+  /** Only a Raft keeper has followers that can relay calls. */
+  async #runWithBrokenLink(): Promise<void> {
+    const { log, random, site } = this.#stage
+    const { keeper = assert.fail('I50: no group is the keeper') } = site
+    if (keeper.shape !== 'raft') return
+    const others = site.groups.filter((group) => group !== keeper)
+    const [one, other] = [keeper, anyOf(random, others)].map(leadingOf) as [ServerMachine, ServerMachine]
+    log.info({ between: [one.address, other.address] }, 'BROKEN LINK')
+    this.#faults.breakLink(one, other)
+    for (const machine of [other, one]) {
+      const endMs = this.#clock.monoMs() + 20_000
+      const command = putTopic(`Made${machine === one ? 'Here' : 'There'}`, 'broker')
+      for (
+        ;
+        !(await this.#done(this.#topics.admin.succeeds(machine, command)));
+        await this.#steps.advance(300)
+      )
+        assert(this.#clock.monoMs() < endMs, `I68: ${machine.address} cannot change the catalogue`)
+    }
+    await this.#steps.until(() => site.isSettled, 'all brokers have the changes (I68)', 20_000)
+    note(this.#stage, 'changed over a broken link')
+    this.#faults.endFaults()
+    await this.#settle()
   }
 
   /** Raft groups also lose their leader. */

@@ -10,6 +10,7 @@ export const catalogueSchedules: ScheduleKind = {
   expected: ['edit confirmed', 'revocation confirmed', 'topic changed', 'topic deleted', 'send acknowledged'],
   rare: [
     ...['edit refused', 'edit unknown', 'revocation failed', 'late group', 'hand-over', 'drain ended'],
+    'changed over a broken link',
     ...Object.keys(groupFaults).map((fault) => `${fault} of a joined cluster`),
   ],
   run: (seed, notes) => new CatalogueSchedule(seed, notes).run(),

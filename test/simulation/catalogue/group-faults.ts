@@ -19,6 +19,7 @@ export const groupFaults = {
   isolation: 2,
   groupCut: 2,
   oneWayCut: 1,
+  brokenLink: 2,
   crashAndCut: 2,
 } as const
 
@@ -95,6 +96,14 @@ export class GroupFaults {
     }
   }
 
+  /** In one or both directions. */
+  breakLink(one: ServerMachine, other: ServerMachine): void {
+    const { random, world } = this.#stage
+    const way = anyOf(random, ['in', 'out', 'both'])
+    if (way !== 'in') world.network.cut(one.address, other.address)
+    if (way !== 'out') world.network.cut(other.address, one.address)
+  }
+
   /** Keeps machines down until the faults end. */
   takeDown(machines: readonly ServerMachine[]): void {
     for (const machine of machines) {
@@ -114,8 +123,15 @@ export class GroupFaults {
     else if (fault === 'isolation') this.#cutOff([machine], 'partition')
     else if (fault === 'groupCut') this.#cutOff(machines, 'partition')
     else if (fault === 'oneWayCut') this.#cutOff([machine], 'cut')
+    else if (fault === 'brokenLink') this.breakLink(machine, anyOf(random, this.#leadersBeside(machine)))
     else if (fault === 'crashAndCut') this.#crashAndCut(machine)
     else this.#ends.push(beginFault(fault, machine, random))
+  }
+
+  /** A group without a leader has its first machine instead. */
+  #leadersBeside(machine: ServerMachine): ServerMachine[] {
+    const leaders = this.#stage.site.groups.flatMap((group) => leadingOf(group) ?? group.machines[0] ?? [])
+    return leaders.filter((each) => each !== machine)
   }
 
   /** The machine misses changes, and cannot get them when it starts a second later. */

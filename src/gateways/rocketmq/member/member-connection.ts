@@ -1,6 +1,7 @@
 import { BarrierConnection, type CommitBarrier } from '../../../access/commit-barrier.ts'
 import { type Buffers, NEW_BUFFERS } from '../../../base/buffers.ts'
 import { messageOf } from '../../../base/errors.ts'
+import type { Connection } from '../../../base/host.ts'
 import type { Leader } from '../../../cluster/client-ports.ts'
 import { FRAME_PREFIX_BYTES } from '../../../protocol/frame/frame.ts'
 import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
@@ -15,7 +16,7 @@ import {
 } from '../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import { Relay } from './relay.ts'
-import { hasPassingCommit, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
+import { hasPassingCommit, isForLeader, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
 
 /** Longest wait for a leader. Clients give up after 3 s, and need the rest to try another group. */
 const HOLD_MS_MAX = 2000
@@ -44,6 +45,8 @@ export interface Routing {
   readonly waitsForLeader: boolean
   /** Why there is no leader, for clients. */
   problem(): string
+  /** Pipes a connection to the leader, beginning with a frame that has been read already. */
+  pipe(first: Buffer, connection: Connection): void
 }
 
 interface Held {
@@ -111,7 +114,7 @@ export class MemberConnection extends RemotingConnection {
 
   dispatch(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
     const { leader, own } = this.#routing
-    const kind = kindOf(header.code)
+    const kind = kindOf(header)
     if (kind === 'own' && own) {
       this.#isOwn = true
       own.dispatch(this, header, bodyAt, bodyEnd)
@@ -120,6 +123,9 @@ export class MemberConnection extends RemotingConnection {
     }
     const isNext = this.#held.length === 0 && kind !== 'own'
     if (isNext && leader === 'self' && !this.#relay) this.#handle(header, bodyAt, bodyEnd)
+    // the bytes of another protocol follow this request
+    else if (header.code === RequestCode.TERN_RELAY_CLIENT && isForLeader(header))
+      this.#routing.pipe(Buffer.from(this.frame), this.release())
     else if (isNext && this.#relay?.isOpen && this.#relay.leader === leader) this.#pass(header, this.frame)
     else {
       const buffer = this.#buffers.take(this.frame.length)
@@ -211,7 +217,7 @@ export class MemberConnection extends RemotingConnection {
     const { waitsForLeader, leader, own } = this.#routing
     const { buffer, frame, sinceMs } = this.#held[0] as Held
     const header = scanOf(frame)
-    const isOwn = kindOf(header.code) === 'own'
+    const isOwn = kindOf(header) === 'own'
     const isReady = isOwn ? own !== undefined : this.#isReady
     const mayWait = (waitsForLeader || leader !== undefined) && this.#held.length < HELD_MAX
     if (!isReady && mayWait && this.#link.clock.monoMs() - sinceMs < HOLD_MS_MAX) return false
@@ -245,7 +251,7 @@ export class MemberConnection extends RemotingConnection {
 
   #handle(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
     const { own } = this.#routing
-    const kind = kindOf(header.code)
+    const kind = kindOf(header)
     if (kind === 'pop') this.#output.isAlwaysStrict = true
     else if (kind === 'table') {
       this.#output.isStrict ||= !header.isOneway

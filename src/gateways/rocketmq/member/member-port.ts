@@ -2,9 +2,11 @@ import type { AccessControl } from '../../../access/access-control.ts'
 import type { CommitBarrier } from '../../../access/commit-barrier.ts'
 import type { Connection, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
+import type { RemoteLeader } from '../../../cluster/client-ports.ts'
 import type { RequestSink } from '../../../remoting/remoting-connection.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
+import { Pipes } from '../../contract/pipes.ts'
 import type { LeaderWait, Router } from '../../contract/service.ts'
 import { MemberConnection, type Routing } from './member-connection.ts'
 
@@ -27,6 +29,8 @@ export class MemberPort implements Router, Routing {
   own: RequestSink | undefined
   leader: Routing['leader']
   readonly #group: LeaderWait
+  /** The clients of other groups that cannot reach the leader. */
+  readonly #pipes: Pipes<RemoteLeader>
   #broker: OwnBroker | undefined
   #isSettled = false
   #isClosing = false
@@ -34,6 +38,7 @@ export class MemberPort implements Router, Routing {
   constructor({ budget, host, turn }: Parts, group: LeaderWait) {
     const { clock, log, net } = host
     this.#group = group
+    this.#pipes = new Pipes({ budget, host, turn })
     this.server = new ConnectionServer({
       ...{ clock, net, log, turn, budget },
       serve: (link) => new MemberConnection(link, this),
@@ -66,13 +71,31 @@ export class MemberPort implements Router, Routing {
     else this.server.accept(connection)
   }
 
+  pipe(first: Buffer, client: Connection): void {
+    const [leader, pipes] = [this.leader, this.#pipes]
+    if (!pipes.admit(client)) return
+    if (leader === undefined || leader === 'self') pipes.closeSoon(client)
+    else
+      leader.connect({ local: client.local, remote: client.remote }, (upstream) => {
+        if (upstream && leader === this.leader && !pipes.isClosed) {
+          upstream.write(first)
+          pipes.add(client, upstream, leader)
+        } else {
+          upstream?.destroy()
+          pipes.closeSoon(client)
+        }
+      })
+  }
+
   disconnect(): void {
+    this.#pipes.endWhere(() => true)
     for (const connection of this.server.connections.values()) connection.destroy()
   }
 
   /** Closes all connections when the requests under way have their responses. */
   close(): Promise<void> {
     this.#isClosing = true
+    void this.#pipes.close(() => false)
     return this.server.close()
   }
 
@@ -105,6 +128,7 @@ export class MemberPort implements Router, Routing {
   route(leader: Routing['leader']): void {
     this.leader = leader
     this.#isSettled = false
+    this.#pipes.endWhere((to) => (leader ? to !== leader : !to.isHeard))
     for (const connection of this.server.connections.values()) connection.settle()
   }
 

@@ -1,4 +1,5 @@
 import type { MemberRule } from '../../../auth/requests/declaration.ts'
+import { FOR_LEADER, RELAYED_ON_DEMAND } from '../../../protocol/frame/for-leader.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { commandOf } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
@@ -7,8 +8,13 @@ import { declarationOf } from '../requests.ts'
 
 export const ONEWAY_FLAG = 2
 
-export function kindOf(code: number): MemberRule {
-  return declarationOf(code)?.atMember ?? 'table'
+export function kindOf(header: HeaderScan): MemberRule {
+  const kind = declarationOf(header.code)?.atMember ?? 'table'
+  return kind === 'own' && isForLeader(header) ? 'poll' : kind
+}
+
+export function isForLeader(header: HeaderScan): boolean {
+  return RELAYED_ON_DEMAND.has(header.code) && header.optionalText(FOR_LEADER) !== undefined
 }
 
 /** Whether the leader may hold the request until messages arrive. */

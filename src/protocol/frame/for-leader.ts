@@ -1,0 +1,15 @@
+import { RequestCode } from './request-code.ts'
+
+/**
+ * Field with which a broker that cannot reach a leader asks a Raft follower to relay a request. The follower adds no
+ * rights: the leader checks the signature and the address of the sender. Releases before 0.13.0 ignore the field.
+ */
+export const FOR_LEADER = 'forLeader'
+
+/** The requests between groups that a follower handles itself if they lack the field. It always relays the others. */
+export const RELAYED_ON_DEMAND: ReadonlySet<number> = new Set([
+  RequestCode.TERN_GET_CATALOGUE_STATUS,
+  RequestCode.TERN_PROBE_CATALOGUE,
+  RequestCode.TERN_CALL_GROUP,
+  RequestCode.TERN_RELAY_CLIENT,
+])
