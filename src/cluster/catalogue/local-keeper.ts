@@ -8,6 +8,7 @@ import type { Page } from '../../protocol/catalogue/entry.ts'
 import { valueIn } from '../../protocol/catalogue/entry-log.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { Overview } from '../../protocol/catalogue/overview.ts'
+import { DELETED_SHARES, TOPICS } from '../../protocol/catalogue/topics.ts'
 import { WATCHERS, type WatcherEntry } from '../../protocol/catalogue/watchers.ts'
 import { POLL_MS } from './feed.ts'
 import type { Followers } from './followers.ts'
@@ -68,6 +69,10 @@ export class LocalKeeper implements KeeperPort {
 
   async commit(commit: Commit): Promise<Committed> {
     this.#checkKeeps()
+    for (const { key, kind, text } of commit.writes) {
+      const deletion = kind === TOPICS.name && text !== undefined && this.#deletionAt(key)
+      if (deletion) await this.#checkDeleted(key, deletion)
+    }
     this.#checkKeeperStays(commit)
     return this.#own.keeper.commit(commit)
   }
@@ -102,6 +107,32 @@ export class LocalKeeper implements KeeperPort {
     this.#checkServes()
     const removal = report?.isGroup ? this.#removalOf(report.name) : undefined
     if (removal) throw new MqError('refused', removal)
+  }
+
+  /** The revision that has deleted a topic, unless it exists again. */
+  #deletionAt(topic: string): number | undefined {
+    const entry = this.#own.broker.catalogue.table.log.entry(TOPICS.name, topic)
+    return entry?.text === undefined ? entry?.revision : undefined
+  }
+
+  /** A group that still serves a deleted topic would accept messages for a new one of that name, and delete them later. */
+  async #checkDeleted(topic: string, revision: number): Promise<void> {
+    const { log } = this.#own.broker.catalogue.table
+    const hadShare = (group: string, applied: number): boolean =>
+      [...log.entriesOf(DELETED_SHARES.name)].some(
+        (each) =>
+          each.revision > applied && each.key.startsWith(`${topic} `) && each.key.endsWith(` ${group}`),
+      )
+    const behind = this.#followers
+      .groups()
+      .filter(({ applied, state }) => applied < revision && hadShare(state.name, applied))
+    const [missed] = (await Promise.all(behind.map((each) => each.reach(revision, true)))).filter(Boolean)
+    if (missed)
+      throw new MqError(
+        'refused',
+        `cannot create topic ${topic} yet, because ${missed} may still serve the deleted topic of that name. ` +
+          'Reconnect or stop that group. If it is lost, remove it with ternmq cluster remove-group',
+      )
   }
 
   /** Without a group as its keeper, nobody could change the catalogue again. */
