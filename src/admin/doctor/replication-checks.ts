@@ -2,6 +2,7 @@ import type { Clock } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { keepsMessagesAt } from '../../protocol/model/group-features.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
@@ -44,7 +45,9 @@ export async function checkReplication(
       address && (await adviceForMaster(cluster, { address, brokerName: group.brokerName }))
     for (const slave of slaves)
       checkSlave(group, slave, slave.problem === '' ? undefined : masterAdvice, report)
-    await checkFileSizes(cluster, group, report)
+    const settings = await replicaSettings(cluster, group)
+    checkFileSizes(group, settings, report)
+    checkSafeSettings(group, settings, report)
     await checkUsers(cluster, group, report)
   }
 }
@@ -131,13 +134,61 @@ function isOnlyLocal(address: string): boolean {
   return /^(127\.|localhost$|\[?::1)/.test(hostOf(address))
 }
 
-/** Frames of the log do not cross the end of a file, so files must have the same size. */
-async function checkFileSizes(cluster: Cluster, group: ReplicationGroup, report: Report): Promise<void> {
-  const sizes = new Map<string, string>()
-  for (const { address, brokerId, role } of group.members) {
+type Settings = ReadonlyMap<string, string>
+
+/** Empty for a master without slaves. */
+async function replicaSettings(
+  cluster: Cluster,
+  { members }: ReplicationGroup,
+): Promise<Map<GroupMember, Settings>> {
+  const all = new Map<GroupMember, Settings>()
+  for (const member of members) {
     // RocketMQ slaves that are not registered have no address for requests
-    if (role === undefined || brokerId === undefined || group.members.length === 1) continue
-    const size = await fileSizeOf(cluster, address)
+    if (member.role === undefined || member.brokerId === undefined || members.length === 1) continue
+    const settings = await settingsOf(cluster, member.address)
+    if (settings) all.set(member, settings)
+  }
+  return all
+}
+
+/** Only a warning: an operator can prefer a master that continues alone. */
+function checkSafeSettings(
+  { brokerName }: ReplicationGroup,
+  all: ReadonlyMap<GroupMember, Settings>,
+  report: Report,
+): void {
+  const changes = [...all].flatMap(([member, settings]) => {
+    const lacking = safeSettingsLacking(member, settings)
+    return lacking.length > 0 ? `${lacking.join(', ')} at ${member.address}` : []
+  })
+  if (changes.length > 0)
+    report(
+      `settings of ${brokerName}`,
+      `Warning: one fault can lose confirmed messages. Set ${changes.join('; ')}. With three machines, prefer a Raft group`,
+    )
+}
+
+/** A slave needs them too, because it can be promoted. */
+function safeSettingsLacking({ features, role }: GroupMember, settings: Settings): string[] {
+  const forcibly = settings.get('cleanFileForciblyEnable')
+  const isDeleting = forcibly === 'auto' ? !(features && keepsMessagesAt(features)) : forcibly === 'true'
+  return [
+    role === 'ASYNC_MASTER' && 'brokerRole=SYNC_MASTER',
+    Number(settings.get('inSyncReplicas')) < 2 && 'inSyncReplicas=2',
+    settings.get('strictReplication') === 'false' && 'strictReplication=true',
+    isDeleting && 'cleanFileForciblyEnable=false',
+  ].flatMap((each) => each || [])
+}
+
+/** Frames of the log do not cross the end of a file, so files must have the same size. */
+function checkFileSizes(
+  group: ReplicationGroup,
+  all: ReadonlyMap<GroupMember, Settings>,
+  report: Report,
+): void {
+  const sizes = new Map<string, string>()
+  for (const [{ address }, settings] of all) {
+    const size = settings.get(FILE_SIZE)
     if (size !== undefined) sizes.set(address, size)
   }
   if (new Set(sizes.values()).size <= 1) return
@@ -177,10 +228,10 @@ async function usersOf(cluster: Cluster, address: string): Promise<ReadonlySet<s
   }
 }
 
-async function fileSizeOf(cluster: Cluster, address: string): Promise<string | undefined> {
+async function settingsOf(cluster: Cluster, address: string): Promise<Settings | undefined> {
   try {
     const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
-    return parseJavaProperties(body.toString()).get(FILE_SIZE)
+    return parseJavaProperties(body.toString())
   } catch (error) {
     // another check reports brokers that do not respond
     if (error instanceof ClientError) return undefined
