@@ -12,11 +12,11 @@ import type { GroupCalls } from './catalogue/group-calls.ts'
 import { Clearance } from './clearance.ts'
 import type { ClientRelay } from './client-relay.ts'
 import { type ClusterNode, replicaNodesOf } from './cluster-node.ts'
+import { OutsideQueues } from './outside-queues.ts'
 import { PeerCalls } from './peer-calls.ts'
 import { Placements } from './placements.ts'
 import type { RegistrationSettings } from './registration/broker-registration.ts'
 import { Registration } from './registration/registration.ts'
-import { topicSpreadOf } from './topic-spread.ts'
 
 /**
  * A NameServer removes the routes of a broker whose connection closes. If it was only paused, it must get
@@ -112,7 +112,8 @@ export class Cluster {
     dispatcher.add(this.registration.claim.handlers())
     this.namesrvAddrs = registration?.namesrvAddrs ?? []
     this.placements = new Placements(broker.host, this.client, this.namesrvAddrs)
-    broker.bridge.exchange.spread = topicSpreadOf(broker, this.placements)
+    if (this.namesrvAddrs.length > 0)
+      broker.bridge.partlyRead.spread = new OutsideQueues(broker, this.placements)
     this.calls = new PeerCalls(clock, this.client)
   }
 

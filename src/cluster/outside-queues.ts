@@ -2,18 +2,105 @@ import { messageOf } from '../base/errors.ts'
 import { inTime } from '../base/in-time.ts'
 import type { TopicSpread } from '../broker/bridge/model/bridge-parts.ts'
 import type { Broker } from '../broker/broker.ts'
+import { GROUPS } from '../protocol/catalogue/groups.ts'
 import type { Placements } from './placements.ts'
 
 /** How long a client waits for the NameServers. After that, their last result holds. */
 const WAIT_MS_MAX = 1000
 
-export function topicSpreadOf({ host }: Broker, placements: Placements): TopicSpread {
-  return {
-    async lookUp(topic) {
-      await inTime(host.clock, placements.load(topic), WAIT_MS_MAX).catch((error) =>
-        host.log.debug({ topic, error: messageOf(error) }, 'no NameServer says which brokers have a topic'),
-      )
-    },
-    groupsOf: (topic) => placements.find(topic)?.placement?.queues.map(({ brokerName }) => brokerName) ?? [],
+/** How often the topics of subscribers are checked. */
+const ROUND_MS = 10_000
+
+/** How long a new subscriber can use the route of a topic. */
+const ROUTE_MS_MAX = 2000
+
+/** Finds the topics with queues on brokers that share no catalogue with this one. The bridge cannot read those. */
+export class OutsideQueues implements TopicSpread {
+  readonly #broker: Broker
+  readonly #placements: Placements
+  /** The other brokers outside the catalogue. While there is none, no topic is looked up. */
+  #outsiders: readonly string[] = []
+  #topics: ReadonlySet<string> = new Set()
+  #listedMs = Number.NEGATIVE_INFINITY
+  #listing: Promise<void> | undefined
+  /** The requests that are under way, or have just ended. */
+  readonly #lookUps = new Map<string, Promise<void> | undefined>()
+
+  constructor(broker: Broker, placements: Placements) {
+    this.#broker = broker
+    this.#placements = placements
+    broker.scope.every(ROUND_MS, () => this.#round())
+  }
+
+  async lookUp(topic: string): Promise<void> {
+    await this.#briefly(this.#placements.load(topic))
+  }
+
+  groupsOf(topic: string): readonly string[] {
+    return this.#placements.find(topic)?.placement?.queues.map(({ brokerName }) => brokerName) ?? []
+  }
+
+  prepare(name: string): Promise<void> | undefined {
+    const { host, scope } = this.#broker
+    if (host.clock.monoMs() - this.#listedMs > 2 * ROUND_MS)
+      return this.#list().then(() => this.prepare(name))
+    if (!this.#mayBeOutside(name)) return undefined
+    if (!this.#lookUps.has(name)) {
+      const ended = (): void => {
+        this.#lookUps.set(name, undefined)
+        scope.after(ROUTE_MS_MAX, () => this.#lookUps.delete(name))
+      }
+      this.#lookUps.set(name, this.lookUp(name).then(ended))
+    }
+    return this.#lookUps.get(name)
+  }
+
+  outsidersOf(name: string): readonly string[] {
+    return this.#mayBeOutside(name) ? this.groupsOf(name).filter((group) => this.#isOutside(group)) : []
+  }
+
+  /** Each broker has a system topic with its own name. */
+  #mayBeOutside(name: string): boolean {
+    const { bridge, topics } = this.#broker
+    if (this.#outsiders.length === 0 || this.#outsiders.includes(name) || topics.isSystem(name)) return false
+    return this.#topics.has(name) || bridge.access.destination(name) !== undefined
+  }
+
+  #isOutside(group: string): boolean {
+    const { catalogue } = this.#broker
+    return group !== catalogue.group && !catalogue.get(GROUPS, group)
+  }
+
+  async #round(): Promise<void> {
+    const { bridge, queues, sessions, topics } = this.#broker
+    const hasAudience = queues.isServing && (bridge.exchange.hasBindings || sessions.counts.subscriptions > 0)
+    if (hasAudience) await this.#list()
+    // a NameServer can refuse to list its topics
+    const names =
+      hasAudience && this.#outsiders.length > 0
+        ? [...this.#topics, ...topics.all().map(({ name }) => name)]
+        : []
+    const wanted = [...new Set(names)].filter((name) => bridge.topicFeeds.isWanted(name))
+    for (const name of wanted) await this.prepare(name)
+    bridge.partlyRead.update(wanted)
+  }
+
+  #list(): Promise<void> {
+    const load = async (): Promise<void> => {
+      this.#outsiders = (await this.#placements.brokerNames()).filter((name) => this.#isOutside(name))
+      this.#topics = new Set(this.#outsiders.length > 0 ? await this.#placements.topicNames() : [])
+    }
+    this.#listing ??= this.#briefly(load()).then(() => {
+      this.#listedMs = this.#broker.host.clock.monoMs()
+      this.#listing = undefined
+    })
+    return this.#listing
+  }
+
+  #briefly(request: Promise<unknown>): Promise<unknown> {
+    const { clock, log } = this.#broker.host
+    return inTime(clock, request, WAIT_MS_MAX).catch((error) =>
+      log.debug({ error: messageOf(error) }, 'no NameServer says which brokers have a topic'),
+    )
   }
 }

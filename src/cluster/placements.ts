@@ -1,6 +1,7 @@
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { decodeClusterInfo } from '../protocol/body/cluster-info.ts'
+import { decodeTopicList } from '../protocol/body/topic-list.ts'
 import { type BrokerData, decodeTopicRouteData } from '../protocol/body/topic-route-data.ts'
 import type { RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
@@ -116,6 +117,12 @@ export class Placements {
     return (await this.#brokers()).flatMap(({ brokerAddrs, brokerName }) =>
       brokerAddrs.has(MASTER_ID) ? brokerName : [],
     )
+  }
+
+  /** @throws MqError as `load` */
+  async topicNames(): Promise<readonly string[]> {
+    const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_ALL_TOPIC_LIST_FROM_NAMESERVER })
+    return response ? decodeTopicList(bodyOf(response)).topics : []
   }
 
   async #brokers(): Promise<BrokerData[]> {

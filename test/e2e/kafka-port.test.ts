@@ -213,7 +213,8 @@ describe('Kafka clients beside a broker of another name [sweep]', () => {
     const refused = (await kafkaRows(cli)).filter(({ ok }) => ok === 'NO').map(({ what }) => what)
     assert.deepEqual(refused, ['topic both for Kafka clients', 'topic theirs for Kafka clients'])
     const advice = (await kafkaRows(cli)).find(({ what }) => what.includes('theirs'))?.todo ?? ''
-    assert.match(advice, /ternmq topic delete theirs --broker/)
+    assert.match(advice, /ternmq cluster upgrade/)
+    assert.doesNotMatch(advice, /delete/)
 
     assert.equal(await errorOf('ours'), ErrorCode.NONE)
     assert.match((await cli.run('topic', 'create', 'ours', '--queues', '2')).out, /stays on group alone/)
@@ -249,7 +250,7 @@ describe('Kafka clients beside a broker of another name [sweep]', () => {
     assert.equal(await advice(), '')
   })
 
-  it('can use a topic after the command that the doctor gives', async (t) => {
+  it('can use a topic after its deletion at the other broker', async (t) => {
     const test = await TestSystem.start(t)
     const [broker] = (await groupOf(t, test, 1)) as [GroupBroker]
     await broker.start(KAFKA)
@@ -261,8 +262,8 @@ describe('Kafka clients beside a broker of another name [sweep]', () => {
     await cli.json('topic', 'create', 'orders', '--order', 'true')
     await until(async () => (await routed())?.length === 2)
     assert.equal(await errorOf(), ErrorCode.INVALID_TOPIC_EXCEPTION)
-    const advice = (await kafkaRows(cli)).find(({ ok }) => ok === 'NO')?.todo ?? ''
-    const { out } = await cli.run(...advice.replace(/.*: ternmq /, '').split(' '), '--yes')
+    const other = test.broker?.settings.brokerName ?? ''
+    const { out } = await cli.run('topic', 'delete', 'orders', '--broker', other, '--yes')
     assert.match(out, /ternmq topic order orders --method put --value group:8/)
     assert.deepEqual([await routed(), test.broker?.topics.get('orders')], [['group'], undefined])
     await until(async () => (await errorOf()) === ErrorCode.NONE, { withinMs: WAIT_MS_MAX })

@@ -1,4 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
+import { PARTLY_READ_INFO } from '../../protocol/body/cluster-info.ts'
 import type { PortChecks } from '../../protocol/model/port-checks.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -8,6 +9,9 @@ import { routeOf } from '../topics/topic-part.ts'
 import type { VerbContext } from '../verb.ts'
 import type { InformedBroker } from './port-checks.ts'
 import type { Report } from './report.ts'
+
+const JOIN =
+  'run ternmq cluster upgrade, which gives all groups one catalogue (without users, first with --broker on the machine of each leader)'
 
 interface Refusal {
   readonly topic: string
@@ -24,6 +28,12 @@ export async function checkRefusedTopics(
   { address, brokerName: own, info }: InformedBroker,
   report: Report,
 ): Promise<void> {
+  for (const topic of info.get(PARTLY_READ_INFO)?.split(' ') ?? [])
+    report(
+      `topic ${topic} for subscribers of MQTT, AMQP, JMS and STOMP`,
+      `has queues outside the catalogue of ${own}. New subscribers are refused, and earlier ones miss those messages`,
+      `${JOIN}. ${aloneAt(own)}`,
+    )
   for (const { checks } of context.dialects.all) {
     if (!checks?.refusedTopics) continue
     const { key, portSetting } = checks.refusedTopics
@@ -34,27 +44,24 @@ export async function checkRefusedTopics(
 
 /** Reports nothing for a topic that has been repaired or deleted since. */
 async function checkRefused(context: VerbContext, refusal: Refusal, report: Report): Promise<void> {
-  const { address, checks, own, portSetting, topic } = refusal
+  const { address, checks, own, topic } = refusal
   const route = await routeOf(context.cluster, topic)
   const what = `topic ${topic} for ${checks.clients}`
   const shared = await describedAt(context.cluster, address, topic)
   const inside = shared?.groups ?? [own]
   const others =
     route?.queueDatas.map(({ brokerName }) => brokerName).filter((name) => !inside.includes(name)) ?? []
-  const joining = others.every((name) => shared?.map.groups.includes(name))
-    ? `set ${portSetting} there, and run ternmq cluster upgrade. Or `
-    : ''
   if (routedQueues(topic, route?.topicQueueMappingByBroker).length > 0)
     report(what, 'is refused, because it is static', `use an ordinary topic on ${own} alone`)
   else if (others.length > 0)
     report(
       what,
       `is refused by ${own}, because it has queues on ${others.join(', ')}`,
-      joining + (await remedyForSpread(context, refusal, others)),
+      await remedyForSpread(context, refusal, others),
     )
 }
 
-/** Never proposes to delete a topic that the clients can use at another broker. */
+/** Never proposes to delete queues, which can have messages. */
 async function remedyForSpread(
   { cluster, dialects }: VerbContext,
   { checks, own, portSetting, topic }: Refusal,
@@ -66,15 +73,17 @@ async function remedyForSpread(
   const deletion = `ternmq topic delete ${shellWord(topic)}`
   if (others.length === 0)
     return `these queues are deleted, but the route still has them. ${isHere ? 'Restart the NameServers one after the other' : `Remove it with ${deletion}`}`
-  const alone = `use a topic that only ${own} has`
   const only =
     !isHere &&
     others.length === 1 &&
     (await cluster.brokers()).find(({ brokerName }) => brokerName === others[0])
   if (only && (await dialects.servedAt(only.address)).some((each) => each.checks === checks))
-    return `connect its ${checks.clients} to the ${portSetting} of ${only.brokerName}, or ${alone}`
-  const commands = others.map((name) => `${deletion} --broker ${shellWord(name)}`)
-  return `${alone}, or let consumers read the messages of the others, and delete it there: ${commands.join('; ')}`
+    return `connect its ${checks.clients} to the ${portSetting} of ${only.brokerName}, or ${JOIN}`
+  return `set ${portSetting} at ${others.join(', ')}, and ${JOIN}. ${aloneAt(own)}`
+}
+
+function aloneAt(own: string): string {
+  return `RocketMQ brokers cannot join: beside them, use a topic that only ${own} has`
 }
 
 /** True also if the broker does not tell. Other checks report why. */

@@ -234,7 +234,12 @@ describe('from topics to amq.topic', () => {
 
   it('refuses to bind a topic that another broker has too', (t) => {
     const test = withOrders(t)
-    test.broker.bridge.exchange.spread = { lookUp: async () => undefined, groupsOf: () => ['other'] }
+    test.broker.bridge.partlyRead.spread = {
+      lookUp: async () => undefined,
+      groupsOf: () => ['other'],
+      prepare: () => undefined,
+      outsidersOf: () => [],
+    }
     assert.throws(() => test.subscribe('q', 'orders.#'), /must be on broker-a alone/)
   })
 

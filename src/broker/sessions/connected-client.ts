@@ -85,7 +85,7 @@ export class ConnectedClient extends Outbox<ClientParts> implements SessionClien
   }
 
   close(reason: CloseReason): void {
-    this.end(reason === 'unavailable' ? 'shutdown' : 'lost')
+    this.end(reason === 'unavailable' || reason === 'partlyRead' ? 'shutdown' : 'lost')
     this.link.close(reason)
   }
 

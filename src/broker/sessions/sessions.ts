@@ -12,6 +12,7 @@ import { Lifetimes } from './lifetimes.ts'
 import type { ConnectRequest, PublishResult, SessionClient, SessionLink } from './model/client.ts'
 import type { Crossing, Sender } from './model/crossing.ts'
 import { DEFAULT_LIMITS } from './model/limits.ts'
+import { firstLevelOf, withoutShare } from './model/names.ts'
 import { noteOf, type Qos } from './model/options.ts'
 import { type Identity, PERMIT_UNKNOWN, type SessionPermit } from './model/permit.ts'
 import { type SessionCounts, SessionTotals } from './model/reports.ts'
@@ -145,6 +146,14 @@ export class Sessions implements BrokerFeature, SessionSetup {
     const client = this.#lifetimes.clients.get(clientId)
     client?.close('operator')
     return client !== undefined
+  }
+
+  /** Disconnects the clients with a filter that begins with one of these levels. */
+  disconnectSubscribers(firstLevels: ReadonlySet<string>): void {
+    const isAffected = ({ name }: { name: string }): boolean =>
+      firstLevels.has(firstLevelOf(withoutShare(name)))
+    for (const client of [...this.#lifetimes.clients.values()])
+      if ([...client.session.subscriptions()].some(isAffected)) client.close('partlyRead')
   }
 
   /** Disconnects the client, and ends its session. @returns whether there was one */

@@ -46,10 +46,13 @@ export function findTopic(
       errorMessage: `topic ${name} belongs to a stream, which needs a login. Set authenticationEnabled`,
     }
   if (broker.mappings.get(stored) || cluster.isElsewhere(stored)) {
-    const why = broker.mappings.get(stored)
-      ? 'is static'
-      : 'has queues on other brokers, outside this Kafka cluster'
-    const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. Run ternmq doctor`
+    const [why, remedy] = broker.mappings.get(stored)
+      ? ['is static', 'ternmq doctor']
+      : [
+          'has queues on other brokers, outside this Kafka cluster',
+          'ternmq cluster upgrade to join them, or ternmq doctor',
+        ]
+    const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. Run ${remedy}`
     log.warn({ topic: stored, reason: problem }, 'refused a topic to a Kafka client')
     parts.watcher?.topicRefused(stored)
     return invalid(problem)

@@ -9,6 +9,9 @@ import { type BrokerData, brokerDataJson, readBrokerData } from './topic-route-d
  */
 export const SAME_NAME_INFO = 'sameNameAt'
 
+/** Extended runtime info: the topics whose subscribers miss the queues of other brokers, joined by spaces. */
+export const PARTLY_READ_INFO = 'partlyReadTopics'
+
 /**
  * Beginning of keys in the runtime information of a broker, followed by the address of a NameServer
  * where it cannot register. The value is the reason. A TernMQ extension.

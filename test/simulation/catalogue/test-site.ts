@@ -2,6 +2,9 @@ import assert from 'node:assert/strict'
 import { setImmediate } from 'node:timers/promises'
 // servers and the command line load them on demand, which would take real time
 import '#ternmq/admin/cli/run-verb.ts'
+import '#ternmq/admin/verbs/binding-verbs.ts'
+import '#ternmq/admin/verbs/queue-verbs.ts'
+import '#ternmq/admin/verbs/broker-verbs.ts'
 import '#ternmq/admin/verbs/doctor-verb.ts'
 import '#ternmq/admin/verbs/report-verbs.ts'
 import '#ternmq/admin/verbs/topic-verbs.ts'
@@ -9,7 +12,9 @@ import '#ternmq/admin/verbs/upgrade-verb.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
+import '#ternmq/gateways/amqp/gateway-code.ts'
 import '#ternmq/gateways/kafka/gateway-code.ts'
+import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import '#ternmq/gateways/mqtt/gateway-code.ts'
 import { TestMqttClient, type TestPacket } from '#ternmq/gateways/mqtt/test-kit/test-client.ts'
 import { type CliRun, TestCli } from '../../harness/test-cli.ts'
@@ -74,6 +79,16 @@ export class TestSite {
       await this.clock.advance(50)
     }
     return result
+  }
+
+  /** Returns the rows of `doctor` with this subject, each as its finding and remedy. */
+  async findings(what: RegExp): Promise<string[]> {
+    const rows: Record<string, string>[] = JSON.parse((await this.run('doctor --read-only --json')).out)
+    return rows.filter((row) => what.test(row.what ?? '')).map(({ finding, todo }) => `${finding}. ${todo}`)
+  }
+
+  async kafkaAt({ address }: Machine, port = KAFKA_PORT): Promise<TestKafkaClient> {
+    return new TestKafkaClient(await this.done(this.caller.host.net.connect({ host: address, port }, 1000)))
   }
 
   /** Connects with MQTT 5, and waits for the SUBACK. */

@@ -10,11 +10,12 @@ import type { BindingFilter } from '../../exchanges/route-finder.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { keyOfName } from '../../sessions/model/foreign.ts'
 import { SESSION_FORMAT } from '../../sessions/model/names.ts'
-import { DefinitionKind, type TopicSpread } from '../model/bridge-parts.ts'
+import { DefinitionKind } from '../model/bridge-parts.ts'
 import { DefinedMap } from '../model/defined-map.ts'
 import type { Destination } from '../model/other-groups.ts'
 import { forExchange } from '../records/conversions.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
+import type { PartlyReadTopics } from './partly-read-topics.ts'
 import type { Audience, TopicFeeds } from './topic-feeds.ts'
 
 export function isTopicExchange(host: string, exchange: string): boolean {
@@ -23,15 +24,16 @@ export function isTopicExchange(host: string, exchange: string): boolean {
 
 /** Connects `amq.topic` of the default host with the topics that the first words of its keys name. */
 export class TopicExchange implements Audience {
-  spread: TopicSpread | undefined
   readonly #access: TopicAccess
   readonly #feeds: TopicFeeds
+  readonly #partlyRead: PartlyReadTopics
   /** The number of bindings, by their first word. */
   readonly #counts = new Map<string, number>()
   /** Bindings that were made before their topic, by a user who may not read it. */
   readonly #barred: DefinedMap<true>
 
-  constructor(access: TopicAccess, feeds: TopicFeeds) {
+  constructor(access: TopicAccess, feeds: TopicFeeds, partlyRead: PartlyReadTopics) {
+    this.#partlyRead = partlyRead
     this.#access = access
     this.#feeds = feeds
     this.#barred = new DefinedMap(access.parts.engine, DefinitionKind.BARRED_BINDING)
@@ -92,7 +94,11 @@ export class TopicExchange implements Audience {
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {
     const topic = this.#topicOf(key)
-    return topic && this.spread?.lookUp(topic.name).then(() => this.#access.others?.beforeBinding(topic.name))
+    const { spread } = this.#partlyRead
+    if (!topic || !spread) return spread?.prepare(firstWordOf(key))
+    return Promise.all([spread.lookUp(topic.name), spread.prepare(topic.name)]).then(() =>
+      this.#access.others?.beforeBinding(topic.name),
+    )
   }
 
   /** The binding must be added right after this. */
@@ -106,10 +112,15 @@ export class TopicExchange implements Audience {
     } catch (error) {
       if (topic || !(error instanceof MqError) || error.kind !== 'noPermission') throw error
       this.#barred.set(keyOf(binding), true)
+      return
     }
+    if (this.#partlyRead.has(name)) throw unmet(this.#partlyRead.refuse(name))
     if (!topic) return
     const reached = [settings.brokerName, ...(this.#access.others?.groupsOf(name) ?? [])]
-    if (mappings.get(name) || this.spread?.groupsOf(name).some((group) => !reached.includes(group)))
+    if (
+      mappings.get(name) ||
+      this.#partlyRead.spread?.groupsOf(name).some((group) => !reached.includes(group))
+    )
       throw unmet(
         `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone, or on the groups of its catalogue`,
       )

@@ -26,8 +26,8 @@ export interface ConnectRequest extends Identity {
   readonly will: Will | undefined
 }
 
-/** `unavailable`: the broker has lost its role, or could not store a change. */
-export type CloseReason = 'takenOver' | 'operator' | 'unavailable'
+/** `unavailable`: the broker has lost its role, or could not store a change. `partlyRead`: see `PartlyReadTopics`. */
+export type CloseReason = 'takenOver' | 'operator' | 'unavailable' | 'partlyRead'
 
 /** `normal` discards the will, and `lost` publishes it. After `shutdown`, the client has a grace period to return. */
 export type EndCause = 'normal' | 'lost' | 'shutdown'

@@ -29,6 +29,10 @@ const ENDS: Readonly<Record<CloseReason, MqttError>> = {
   takenOver: new MqttError('sessionTakenOver', 'another connection has the same client id'),
   operator: new MqttError('administrativeAction', 'an operator has closed the connection'),
   unavailable: NOT_STORED,
+  partlyRead: new MqttError(
+    'implementationSpecificError',
+    'a subscription misses the messages of other broker groups. Run ternmq cluster upgrade',
+  ),
 }
 
 /** A client that has logged in. It links a connection to a session. */

@@ -136,7 +136,9 @@ function release(device: Device, packetId: number): void {
 function subscribe(device: Device, reader: FieldReader): void {
   const { client, level } = device
   const packetId = readPacketId(reader)
-  const codes = readSubscribe(reader, device).map((options) => {
+  const filters = readSubscribe(reader, device)
+  device.parts.broker.bridge.sessions.prepareFilters(filters.map(({ filter }) => filter))
+  const codes = filters.map((options) => {
     const result = client.subscribe(checked(options.filter), options)
     if (result === 'granted') return options.qos
     // Paho's conformance suite requires this code for a denied filter also in MQTT 5

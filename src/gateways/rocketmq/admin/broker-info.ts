@@ -10,6 +10,7 @@ import { encodeBrokerStats } from '../../../protocol/body/broker-stats-data.ts'
 import {
   CLIENTS_INFO,
   EXTENDED_INFO,
+  PARTLY_READ_INFO,
   PERMISSION_INFO,
   SAME_NAME_INFO,
   UNREGISTERED_INFO,
@@ -81,10 +82,12 @@ export function brokerInfoHandlers(
 
 function extend(
   info: Map<string, string>,
-  { clients, settings }: Broker,
+  { bridge, clients, settings }: Broker,
   facts: Readonly<Record<string, string>>,
 ): void {
   for (const [name, value] of Object.entries(facts)) info.set(name, value)
+  const { names } = bridge.partlyRead
+  if (names.length > 0) info.set(PARTLY_READ_INFO, names.join(' '))
   info.set(PERMISSION_INFO, String(settings.brokerPermission))
   for (const [kind, count] of clientCounts(clients)) info.set(CLIENTS_INFO + kind, String(count))
 }
