@@ -1,13 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { copying, stableOffsets } from '../kafka/copying.ts'
 import { NAMESRV } from '../kafka/fault-steps.ts'
 import { KafkaLedger } from '../kafka/kafka-ledger.ts'
-import { KAFKA_PORT, KafkaLink, worstCodeOf } from '../kafka/kafka-link.ts'
+import { KafkaLink, worstCodeOf } from '../kafka/kafka-link.ts'
 import type { KafkaStage, Program } from '../kafka/kafka-stage.ts'
 import { sendingIdempotently, transacting } from '../kafka/producing.ts'
 import { Tally } from '../tally.ts'
@@ -21,7 +20,7 @@ type Three = [ServerMachine, ServerMachine, ServerMachine]
 /** The Raft groups a and b, whose leaders are a/n0 and b/n1. Each topic has a partition at both. */
 async function started(flags: Record<string, string> = {}) {
   const test = new TestSite()
-  const { caller, site } = test
+  const { site } = test
   const [a, b] = ['a', 'b'].map(
     (name, index) => site.add(name, 'raft', { preferredLeaderId: `n${index}`, ...flags }).machines,
   ) as [Three, Three]
@@ -29,8 +28,7 @@ async function started(flags: Record<string, string> = {}) {
   await test.until(() => site.isSettled && isLed(), 'the preferred members lead', 90_000)
   await test.clock.advance(3000)
   const topics = ['in', 'out', 'copy', 'sensors'].map((name) => ({ name, partitionCount: 2 }))
-  const connection = await test.done(caller.host.net.connect({ host: a[0].address, port: KAFKA_PORT }, 1000))
-  const creation = new TestKafkaClient(connection).ask(CreateTopics, { topics, timeoutMs: 10_000 })
+  const creation = (await test.kafkaAt(a[0])).ask(CreateTopics, { topics, timeoutMs: 10_000 })
   assert.equal(worstCodeOf((await test.done(creation)).topics), 0)
   return { a, b, isLed, test }
 }
@@ -124,6 +122,17 @@ describe('two Raft groups on three machines', () => {
       assert.doesNotMatch((await test.run('cluster problems --json')).out, /cannot reach/)
       await expectProgress()
     })
+})
+
+it('all members serve again if those of the third machine lead', async () => {
+  const { a, b, test } = await started()
+  cut(test, [a[0], b[0]], [a[1], b[1]])
+  await test.clock.advance(8000)
+  for (const [group, { host }] of Object.entries({ a: a[0], b: b[1] })) {
+    test.cli.host = host
+    await test.run(`broker set preferredLeaderId n2 --broker ${group}`)
+  }
+  await test.until(() => test.site.isSettled, 'all members are ready', 60_000)
 })
 
 describe('two Raft groups on six machines', () => {
