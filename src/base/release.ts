@@ -41,6 +41,7 @@ export const RELEASE: Release = {
     'temporary-names',
     'tiered',
     'time-type-ranges',
+    'undecided-runs',
     'whole-batches',
   ],
 }

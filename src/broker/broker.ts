@@ -70,6 +70,7 @@ import type { Replication } from './replication/replication.ts'
 import { TableCopies } from './replication/table-copies.ts'
 import type { Trends } from './reports/trends.ts'
 import { refuseLostPolicies } from './retention/lost-policies.ts'
+import { SpentRecords } from './retention/spent-records.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
 import { TopicKeeper } from './retention/topic-keeper.ts'
@@ -136,6 +137,7 @@ export class Broker extends Lifecycle {
   readonly announcedDeletions = new AnnouncedDeletions()
   readonly deletions: Deletions = new Deletions(this)
   readonly definitions: Definitions = new Definitions(this)
+  readonly spent = new SpentRecords(this.store, this.metadata)
   readonly tierState = new TierState(this.store)
   readonly stats: BrokerStats
   readonly producers: Producers
@@ -230,7 +232,7 @@ export class Broker extends Lifecycle {
     this.retryOwners = new RetryOwners({ ...base, messages: this.messages, log: new SparseLog(log, clock) })
     const core = { ...base, retained, producers, stats, views: this.views, retryOwners: this.retryOwners }
     const owner = new QueueSpace(store, () => this.queues)
-    this.sizes = new TopicSizes({ ...core, owner })
+    this.sizes = new TopicSizes({ ...core, owner, spent: this.spent })
     this.startMover = new StartMover({ ...core, sizes: this.sizes })
 
     this.sender = new MessageSender({ ...core, random: random.fork('sender'), processId: parts.processId })
@@ -301,6 +303,7 @@ export class Broker extends Lifecycle {
     this.closingQueues = new ClosingQueues(core)
     this.files = new StoreAdmin(core)
     this.pops = new PopService({ ...reading, metadata, random: random.fork('pop') })
+    this.spent.topics.push(this.pops.stateTopic)
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })
     this.popNotifications = new PopNotifications({ ...core, pops: this.pops })
     this.requestModes = new MessageRequestModes({
@@ -316,6 +319,7 @@ export class Broker extends Lifecycle {
       ...{ ...core, metadata, starts: retained.starts, sizes: this.sizes, startMover: this.startMover },
       compactor: new Compactor({ ...keeping, log: new SparseLog(log, clock) }),
       migration: this.migration,
+      spent: this.spent,
       owner,
       isTraced: (record, isKept) => mayBeCopy(record) || (isKept && this.dedup.isInWindow(record)),
     })
@@ -383,7 +387,9 @@ export class Broker extends Lifecycle {
     const neededFrom = async (minOffset: number): Promise<number> => {
       // a slave does not know which messages wait, so it keeps what its master has
       if (this.role.isSlave) return (await this.replication?.masterLogStart?.()) ?? 0
-      return Math.min(this.replication?.neededFrom ?? minOffset, await this.retainedFrom(minOffset))
+      const retainedFrom = await this.retainedFrom(minOffset)
+      if (retainedFrom < minOffset && !this.scope.isClosed) this.startMover.expireAround(retainedFrom)
+      return Math.min(this.replication?.neededFrom ?? minOffset, retainedFrom)
     }
     // a full disk may have no space to store waiting messages again. Only those of exchanges must stay even then
     const neededByForce = async (minOffset: number): Promise<number> => {

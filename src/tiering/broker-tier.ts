@@ -329,8 +329,11 @@ class BrokerTier implements BrokerFeature, Tier, Tiering {
     if (publisher.isBehind) return SHORT_MS
     const beganMs = clock.monoMs()
     const dueMs = (): number => (this.#savedMs ?? Number.NEGATIVE_INFINITY) + this.#parts.settings.intervalMs
-    if (beganMs >= dueMs() && (await publisher.publishSnapshot())) this.#savedMs = beganMs
+    const { lacksMarkers } = publisher
+    if ((beganMs >= dueMs() || lacksMarkers) && (await publisher.publishSnapshot())) this.#savedMs = beganMs
     this.#own = publisher.published
+    // the history has waited for this snapshot
+    if (lacksMarkers && !publisher.lacksMarkers) return 0
     return Math.max(Math.ceil(dueMs() - clock.monoMs()), 0)
   }
 

@@ -43,6 +43,8 @@ describe('the reports of a broker with a bucket', () => {
     t.mock.method(tier.broker.producers, 'retainFrom', () => end)
     assert.deepEqual(await causes(), ['the compacted topic C'])
     await tier.send('T', 100)
+    assert.deepEqual(await causes(), ['the compacted topic C'])
+    t.mock.getter(tier.broker.keeper, 'canSortUndecided', () => false)
     assert.deepEqual(await causes(), ['an open transaction', 'the compacted topic C'])
   })
 

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { pathToFileURL } from 'node:url'
 import { connect } from 'amqplib'
 import kafkajs from 'kafkajs'
@@ -36,6 +37,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   jms: 10,
   'held-records': 11,
   'temporary-names': 11,
+  'undecided-runs': 12,
 }
 
 /** Features whose first use is in `rollbacks.ts` and `owners.ts`. */
@@ -110,6 +112,22 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     await until(() => client.events.filter((event) => event === 'ok').length === 2)
     client.connection.destroy()
     await broker.restart({ settings: { openwireListenPort: undefined } })
+  },
+  'undecided-runs': async (broker) => {
+    const cli = new TestCli(broker)
+    await cli.json('topic', 'create', TOPIC, '--queues', '1')
+    await cli.json('topic', 'create', 'brief', '--queues', '1', '--config', 'retention.ms=1')
+    const producer = kafkaAt(broker).producer({ transactionalId: 'idle', transactionTimeout: 600_000 })
+    await producer.connect()
+    await (await producer.transaction()).send({ topic: TOPIC, messages: [{ value: 'open' }] })
+    await producer.disconnect()
+    await using client = await connectClient({ namesrv: broker.namesrv })
+    const filler = client.producer(PATIENT)
+    await eventually(async () => {
+      for (let count = 0; count < 8; count++) await filler.send({ topic: 'brief', body: randomBytes(50_000) })
+      await cli.json('broker', 'clean-log')
+      return formatOf(broker).used.includes('undecided-runs')
+    })
   },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>

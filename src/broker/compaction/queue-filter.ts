@@ -171,10 +171,9 @@ export class QueueFilter {
     return last < 0 || last === offset - dirty.from
   }
 
-  /** Segments have only committed records. */
   #isCommitted(record: RecordScan): boolean {
     const { queue } = this.#plan
-    const fate = record.queueOffset < queue.sealedEnd ? 'kept' : this.#parts.producers.fateOf(queue, record)
+    const fate = this.#parts.producers.fateOf(queue, record)
     if (fate === 'undecided') throw new MqError('busy', `topic ${queue.topic} has an open transaction`)
     return fate === 'kept'
   }

@@ -82,22 +82,25 @@ export class CommittedRecords {
   #partOf(view: QueueView, from: number): CommittedPart {
     const { ranges } = this.#broker.views
     const found = ranges.buffer.subarray(0, ranges.bytes)
-    if (!view.isLocal(from) || this.#isSealedIntact(view, from, ranges.next))
+    const isIntact = this.#isSealedIntact(view, from, ranges.next)
+    if (!view.isLocal(from) || (isIntact && ranges.next <= view.queue.decidedEnd))
       return { records: Buffer.from(found), first: from, next: ranges.next }
     const shown: Buffer[] = []
-    let first: number | undefined
+    let first = isIntact ? from : undefined
     let next = ranges.next
     for (const record of recordsIn(found)) {
       const { at, bytes, queueOffset } = record
-      if (first !== undefined && queueOffset !== next) break
-      first ??= queueOffset
-      next = queueOffset + 1
+      if (!isIntact) {
+        if (first !== undefined && queueOffset !== next) break
+        first ??= queueOffset
+        next = queueOffset + 1
+      }
       if (!view.isSkipped(record)) shown.push(found.subarray(at, at + bytes))
     }
     return { records: Buffer.concat(shown), first: first ?? next, next }
   }
 
-  /** Segments have only committed records. Their gaps are from compaction and transactions, unless they are damaged. */
+  /** The gaps of segments are from compaction and transactions, unless they are damaged. */
   #isSealedIntact({ queue: { queueId, sealedEnd, topic } }: QueueView, from: number, end: number): boolean {
     return end <= sealedEnd && !this.#broker.store.segments.damage.overlaps({ topic, queueId, from, end })
   }

@@ -125,6 +125,16 @@ export class LoggedTable<Value extends object> {
     return this.#log.end
   }
 
+  /** The record of the present value of each key. After a loss, `start` looks for it to take later ones back. */
+  get neededOffsets(): number[] {
+    return Array.from(this.all.values(), ({ at }) => at)
+  }
+
+  /** The last record that the tables include. A start reads those after it. */
+  get neededFrom(): number {
+    return Math.max(this.#progress.next - 1, 0)
+  }
+
   /** The wall clock without the steps by which it was set. Records cannot be changed, so they need this time. */
   get nowMs(): number {
     return this.#parts.host.clock.nowMs() - this.#progress.shiftMs

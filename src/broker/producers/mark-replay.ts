@@ -27,10 +27,12 @@ export class MarkReplay implements MessageFilter {
     this.#runs = []
     this.#next = queueOffset
     // compaction drops markers, and can drop the last batch of a producer
-    const isFromLog = queueOffset >= queue.logStart
+    const logFrom =
+      queueOffset >= queue.decidedEnd ? Math.max(queue.logStart, queue.sealedEnd) : queue.logStart
+    const isFromLog = queueOffset >= logFrom
     const request = { queueOffset, countMax: 1, bytesMax: 0, filter: this, isWhole: true, isFromLog }
-    const isSealed = !isFromLog && queue.localStart < queue.logStart
-    const status = reader.read(queue, request, isSealed ? queue.logStart : undefined)
+    const isSealed = !isFromLog && queue.localStart < logFrom
+    const status = reader.read(queue, request, isSealed ? logFrom : undefined)
     return { runs: this.#runs, next: reader.nextBeginOffset, isLoading: status === 'loading' }
   }
 

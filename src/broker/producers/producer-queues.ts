@@ -6,7 +6,9 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { isUndecided } from '../../store/segments/run.ts'
 import { MarkReplay } from './mark-replay.ts'
 import { ProducerSnapshots } from './producer-snapshots.ts'
 import { ProducerTable } from './producer-table.ts'
@@ -85,6 +87,8 @@ export class ProducerQueues {
 
   /** Called when the store and the tables are open. The replay runs in later turns. */
   open(): void {
+    // the recovery reads only the log, and the table can be older than the segments
+    for (const [queue, from] of this.#undecided()) this.#marked(queue, from)
     const recovered = this.#recovered ?? []
     this.#recovered = undefined
     for (const [queue, markAt] of recovered)
@@ -115,6 +119,30 @@ export class ProducerQueues {
     if (!queue) await this.#restoring
     const states = queue ? [this.find(queue)] : this.all
     for (const state of states) if (state?.canReplay) await this.#replayLater(state)
+  }
+
+  /** Reads all marks of the queues with undecided runs again. */
+  replayUndecided(): void {
+    for (const [queue, from] of this.#undecided()) {
+      const state = this.#states.get(queue)
+      if (state) this.#drop(state)
+      this.table.begin(
+        queue,
+        Math.min(from, this.table.get(queue)?.from ?? from),
+        this.#parts.store.confirmedEnd,
+      )
+      // also those that are not confirmed yet
+      this.#restore(queue, from).copied(queue.nextOffset - 1)
+    }
+  }
+
+  /** The queues with undecided runs, and the offsets at which these begin. */
+  #undecided(): [ConsumeQueue, number][] {
+    const { queues, segments } = this.#parts.store
+    return segments.firstUndecided().flatMap(({ from, queueId, topic }) => {
+      const queue = orIfUnreadable(undefined, () => queues.existing(topic, queueId))
+      return queue ? [[queue, from]] : []
+    })
   }
 
   /** See `Keeper.saveStateBefore`. */
@@ -258,8 +286,11 @@ export class ProducerQueues {
     const { next, queue } = state
     const part = this.#replay.read(reader, queue, next)
     state.replayed(part)
-    // a compacted run has a note. It may lack the last sequence of any producer, whose next batch would be refused
-    if (next < queue.logStart && segments.runsOf(queue).some(({ end, note }) => note !== '' && end > next))
+    // a compacted run has a note too. It may lack the last sequence of any producer, whose next batch would be refused
+    if (
+      next < queue.logStart &&
+      segments.runsOf(queue).some((run) => run.note !== '' && !isUndecided(run) && run.end > next)
+    )
       state.ledger.forgetSilent(Number.POSITIVE_INFINITY)
     return part.isLoading
   }
@@ -308,8 +339,7 @@ export class ProducerQueues {
       return
     }
     const { firstOpen } = ledger
-    // segments have no aborted records
-    ledger.forgetBefore(Math.max(queue.localStart, queue.sealedEnd))
+    ledger.forgetBefore(Math.max(queue.localStart, queue.decidedEnd))
     if (ledger.firstOpen !== firstOpen) arrivals.arrived(queue)
     // during a replay, the next record may continue a batch of an old producer
     if (state.isKnown) ledger.forgetSilent(store.time.timeBefore(PRODUCER_KEPT_MS))

@@ -162,7 +162,10 @@ export class Producers implements BrokerFeature {
 
   /** Kafka's last stable offset: each transaction with a record before it has ended. At most `maxOffset`. */
   stableEnd(queue: ConsumeQueue): number {
-    return this.#queues.find(queue)?.stableEnd ?? queue.maxOffset
+    const { damage, segments } = this.#store
+    const end = this.#queues.find(queue)?.stableEnd ?? queue.maxOffset
+    // a copy may lack their markers so far
+    return damage.sorted.isIncomplete ? Math.min(end, segments.undecidedOf(queue)[0]?.from ?? end) : end
   }
 
   /** The aborted transactions that reach into `[from, end)`, in the order of their markers. */
@@ -170,13 +173,19 @@ export class Producers implements BrokerFeature {
     return this.#queues.find(queue)?.ledger.aborted.within(from, end) ?? []
   }
 
-  /** Whether a transactional record of this producer, before `stableEnd` and still in the log, is aborted. */
+  /** Whether a transactional record of this producer, before `stableEnd` and from `decidedEnd` on, is aborted. */
   isAborted(queue: ConsumeQueue, producerId: number, queueOffset: number): boolean {
     return this.#queues.find(queue)?.ledger.aborted.has(producerId, queueOffset) ?? false
   }
 
+  /** See `Keeper.isDecided`. */
+  isDecided(queue: ConsumeQueue, end: number): boolean {
+    return end <= this.stableEnd(queue)
+  }
+
   /** See `Keeper.fateOf`. Markers and aborted records are dropped. */
   fateOf(queue: ConsumeQueue, { at, buffer, queueOffset }: RecordScan): 'kept' | 'dropped' | 'undecided' {
+    if (queueOffset < queue.decidedEnd) return 'kept'
     if (queueOffset >= this.stableEnd(queue)) return 'undecided'
     const { mark } = this.#marks
     if (!this.#marks.read(buffer, at) || mark.kind === 'plain') return 'kept'
@@ -242,6 +251,11 @@ export class Producers implements BrokerFeature {
           from,
       )
     return from
+  }
+
+  /** See `Keeper.copied`. */
+  replayUndecided(): void {
+    this.#queues.replayUndecided()
   }
 
   /** See `Keeper.saveStateBefore`. */

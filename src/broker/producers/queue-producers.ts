@@ -122,12 +122,11 @@ export class QueueProducers {
       this.#ledger.forgetBefore(this.queue.localStart)
       this.#ledger.forgetSilent(Number.POSITIVE_INFINITY)
     }
-    // segments have only committed records, without their markers
-    const { sealedEnd } = this.queue
-    if (this.#next < sealedEnd) this.#ledger.forgetBefore(sealedEnd)
+    const { decidedEnd } = this.queue
+    if (this.#next < decidedEnd) this.#ledger.forgetBefore(decidedEnd)
     for (const run of runs) {
-      const isSealed = run.kind === 'transactional' && run.offset + run.count <= sealedEnd
-      this.#ledger.apply(isSealed ? { ...run, kind: 'plain' } : run)
+      const isCommitted = run.kind === 'transactional' && run.offset + run.count <= decidedEnd
+      this.#ledger.apply(isCommitted ? { ...run, kind: 'plain' } : run)
     }
     this.#next = next
     this.#follow()

@@ -52,7 +52,7 @@ async function logHolds({ producers, role, store }: Broker): Promise<LocalHold[]
   // a replica always keeps as much as its master
   const isBehind = !role.isSlave && copiedEnd(false) < copiedEnd(true)
   const starts = {
-    'an open transaction': producers.retainFrom(),
+    'an open transaction': keeper?.canSortUndecided ? log.end : producers.retainFrom(),
     'a replica that is behind or absent': isBehind ? copiedEnd(false) : log.end,
     'records that an older release has kept in the log': (await keeper?.heldFrom(true)) ?? log.end,
   }

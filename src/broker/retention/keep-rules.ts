@@ -1,7 +1,9 @@
 import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { KeepRules } from '../../store/retention/keeper.ts'
+import { UNDECIDED } from '../../store/segments/run.ts'
 import type { RecordOwner } from './record-owner.ts'
+import type { SpentRecords } from './spent-records.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import { tierRulesOf } from './tier-rules.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
@@ -17,10 +19,11 @@ interface Parts {
   readonly starts: StartOffsets
   readonly owner: RecordOwner
   readonly sizes: TopicSizes
+  readonly spent: SpentRecords
 }
 
 /** Copies the policies, start offsets, deletions and the census as they are now. */
-export function keepRulesOf({ owner, policies, sizes, starts, store }: Parts): KeepRules {
+export function keepRulesOf({ owner, policies, sizes, spent, starts, store }: Parts): KeepRules {
   const classes = new Map<string, string>()
   for (const topic of policies.topics()) {
     const policy = policies.of(topic)
@@ -28,20 +31,22 @@ export function keepRulesOf({ owner, policies, sizes, starts, store }: Parts): K
   }
   const offsets = new Map(starts.table.all)
   const deletions = new Map(store.deletions.all)
-  const { census } = owner
+  const [{ census }, { live }] = [owner, spent]
+  const liveOf: KeepRules['liveOf'] = (queue) => census?.liveOf(queue) ?? spent.liveOf(queue, live)
   const tier = store.isTiered ? tierRulesOf({ policies, sizes, store }) : undefined
   const hasOwnRule = (topic: string): boolean => topic === owner.topic || classes.has(topic)
   return {
     hasProtected: tier !== undefined || classes.size > 0 || owner.isUsed,
     startOf: ({ queueId, topic }) => {
-      if (topic === owner.topic) return census?.liveOf({ topic, queueId })?.first ?? 0
+      if (topic === owner.topic || live.has(topic)) return liveOf({ topic, queueId })?.first ?? 0
       // a carried part that is still needed holds its files
       return topic === RETAINED_TOPIC ? Number.POSITIVE_INFINITY : (offsets.get(topic)?.get(queueId) ?? 0)
     },
-    liveOf: (queue) => census?.liveOf(queue),
+    liveOf,
     isProtected: (topic) => hasOwnRule(topic) || (tier?.protects(topic) ?? false),
     expiryOf: (topic) => (tier?.protects(topic) && !hasOwnRule(topic) ? tier.expiryMs : 0),
-    isTiered: (queue) => tier?.isTiered(queue) ?? false,
+    // a start must read undecided runs, and other replicas must not get them
+    isTiered: (queue) => queue.note !== UNDECIDED && (tier?.isTiered(queue) ?? false),
     deletedEnd: (topic) => deletions.get(topic) ?? 0,
     classOf: ({ queueId, topic }) =>
       topic === owner.topic

@@ -3,14 +3,14 @@ import { firstFew } from '../../base/written/first-few.ts'
 import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { type Keeper, TIERED_CLASS } from '../../store/retention/keeper.ts'
-import { TRACE_TOPIC } from '../../store/segments/run.ts'
+import { TRACE_TOPIC, UNDECIDED } from '../../store/segments/run.ts'
 import { DEFAULT_CLASS } from './keep-rules.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 
 const COPY_LABEL = ''
 
 /** A segment with any other label was written for a durable policy. */
-const PLAIN_LABELS = [COPY_LABEL, DEFAULT_CLASS, TRACE_TOPIC]
+const PLAIN_LABELS = [COPY_LABEL, DEFAULT_CLASS, TRACE_TOPIC, UNDECIDED]
 
 /** In the manifest: the table of policies was durable here, and copied segments may depend on it. */
 const NOTE = 'hasPolicies'

@@ -4,9 +4,11 @@ import type { Clock, Logger, Timer } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { StepRunner } from '../../base/steps.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { usesSegments } from '../../store/segments/segment-files.ts'
 import type { BrokerFeature, ReplicaKind, Takeover } from '../lifecycle/broker-feature.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
@@ -19,6 +21,8 @@ import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
 const INTERVAL_MS = 30_000
+/** Timers hold their files for a moment, until they are stored again. */
+const HELD_MS_MAX = 60_000
 const DAY_MS = 86_400_000
 
 interface Parts {
@@ -47,6 +51,9 @@ export class StartMover implements BrokerFeature {
   #isActive = false
   #lastPass: Promise<void> = Promise.resolve()
   #isPassWaiting = false
+  #held: { readonly at: number; readonly sinceMs: number } | undefined
+  /** Whether the next pass also applies the broker's time to the topics without a setting. */
+  #isOverdue = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -82,7 +89,7 @@ export class StartMover implements BrokerFeature {
 
   /** Resolves after a pass over all topics that has begun after this call. A replica moves nothing. */
   moveNow(): Promise<void> {
-    const hasWork = this.#isUsed || this.#parts.store.tier !== undefined
+    const hasWork = this.#isUsed || this.#isOverdue || this.#parts.store.tier !== undefined
     if (!this.#isActive || !hasWork || this.#isPassWaiting) return this.#lastPass
     this.#isPassWaiting = true
     this.#lastPass = this.#lastPass.then(() => {
@@ -90,6 +97,21 @@ export class StartMover implements BrokerFeature {
       return this.#moveAll().catch((error) => this.#failed(error))
     })
     return this.#lastPass
+  }
+
+  /**
+   * Called while a waiting message keeps the log from expiring at an offset. The other messages then expire by their
+   * start offsets, so that the store sorts these files. Unless its disk fills, it does not begin to use segments for that.
+   */
+  expireAround(at: number): void {
+    const { clock, store } = this.#parts
+    if (this.#held?.at !== at) this.#held = { at, sinceMs: clock.monoMs() }
+    const isFilling = store.diskUsedRatio() > store.settings.retention.maxUsedRatio
+    if (!isFilling && (clock.monoMs() - this.#held.sinceMs < HELD_MS_MAX || !usesSegments(store))) return
+    // a bucket has its own expiry. Without a time, the newest log file would lose its messages too
+    if (store.isTiered || store.keptMs === 0 || !store.keeper?.canSort) return
+    this.#isOverdue = true
+    void this.moveNow()
   }
 
   get #isUsed(): boolean {
@@ -118,6 +140,23 @@ export class StartMover implements BrokerFeature {
       await this.#move(topic, slices).catch((error) => this.#failed(error))
     }
     if (this.#parts.store.tier) await this.#moveInVolumes(slices).finally(() => void this.#remote.search())
+    if (this.#isOverdue) await this.#moveOverdue(slices)
+  }
+
+  async #moveOverdue(slices: WorkSlices): Promise<void> {
+    const { policies, retained, scope, store, topics, views } = this.#parts
+    this.#isOverdue = false
+    for (const topic of topics.all()) {
+      const [{ name }, starts] = [topic, new Map<number, number>()]
+      if (isSystemTopic(name) || policies.of(name).ownsExpiry) continue
+      for (const queue of usedQueuesOf(this.#parts, name)) {
+        const start = await this.#startOf(queue, store.keptMs)
+        starts.set(queue.queueId, Math.min(start, views.of(queue, 'topic').stableEnd))
+        if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+        if (scope.isClosed) return
+      }
+      if (!topic.isDeleted && !policies.of(name).ownsExpiry) retained.starts.raise(name, starts)
+    }
   }
 
   /** Topics without a setting lose their log files once a day. A volume expires as a whole, and can span weeks. */

@@ -5,11 +5,12 @@ import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { CompactionRound, Keeper, KeepRules, LocalLimit, Urgency } from '../../store/retention/keeper.ts'
-import { SEGMENTS, usesSegments } from '../../store/segments/segment-files.ts'
+import { SEGMENTS, UNDECIDED_RUNS, usesSegments } from '../../store/segments/segment-files.ts'
 import type { Producers } from '../producers/producers.ts'
 import { keepRulesOf } from './keep-rules.ts'
 import { notePolicies } from './lost-policies.ts'
 import type { RecordOwner } from './record-owner.ts'
+import type { SpentRecords } from './spent-records.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
@@ -32,6 +33,7 @@ interface Parts {
   readonly owner: RecordOwner
   readonly producers: Producers
   readonly sizes: TopicSizes
+  readonly spent: SpentRecords
   readonly startMover: { moveNow(): Promise<void> }
   readonly compactor: { run: Keeper['compact'] }
   /** See `PartMigration`. */
@@ -55,9 +57,16 @@ export class TopicKeeper implements Keeper {
     return this.#parts.role.isSlave ? usesSegments(store) : store.features.allows(SEGMENTS)
   }
 
+  get canSortUndecided(): boolean {
+    const { role, store } = this.#parts
+    return role.isSlave
+      ? store.features.state.used.includes(UNDECIDED_RUNS.name)
+      : store.features.allows(UNDECIDED_RUNS)
+  }
+
   get hasRules(): boolean {
-    const { owner, policies, starts, store } = this.#parts
-    if (store.isTiered || owner.isUsed || starts.table.all.size > 0) return true
+    const { owner, policies, spent, starts, store } = this.#parts
+    if (store.isTiered || owner.isUsed || starts.table.all.size > 0 || spent.areWorthSorting) return true
     return policies.isUsed && [...policies.topics()].some((topic) => policies.of(topic).isProtected)
   }
 
@@ -78,8 +87,14 @@ export class TopicKeeper implements Keeper {
     return this.#parts.startMover.moveNow()
   }
 
-  findDead(urgency: Urgency): Promise<boolean> {
-    return this.#parts.owner.findDead(urgency)
+  async findDead(urgency: Urgency): Promise<boolean> {
+    const { owner, producers, spent, store } = this.#parts
+    // replicas wait for the first use, and their disks may be smaller
+    const mayUse = store.copyRule && this.canSortUndecided && producers.isKnown()
+    if (mayUse && producers.retainFrom() < Math.min(this.#recentFrom, store.log.files.startOf(store.log.end)))
+      store.features.use(UNDECIDED_RUNS)
+    await spent.findDead(urgency)
+    return owner.findDead(urgency)
   }
 
   async compact(round: CompactionRound): Promise<boolean> {
@@ -124,7 +139,24 @@ export class TopicKeeper implements Keeper {
   async heldFrom(isUrgent: boolean): Promise<number> {
     const { migration, producers } = this.#parts
     const carried = await migration.carriedFrom()
-    return isUrgent ? carried : Math.min(carried, producers.retainFrom())
+    const recentFrom = this.canSortUndecided ? this.#recentFrom : 0
+    return isUrgent ? carried : Math.min(carried, Math.max(producers.retainFrom(), recentFrom))
+  }
+
+  /** Most transactions after this log offset end soon. Waiting for them saves writing their records twice. */
+  get #recentFrom(): number {
+    const { end, files } = this.#parts.store.log
+    return end - files.fileBytes / 2
+  }
+
+  copied(): void {
+    const { producers, store } = this.#parts
+    // a repair restores only records that this store has had
+    if (store.isOpen && store.damage.sorted.isIncomplete) producers.replayUndecided()
+  }
+
+  isDecided(queue: ConsumeQueue, end: number): boolean {
+    return this.#parts.producers.isDecided(queue, end)
   }
 
   async saveStateBefore(end: number): Promise<boolean> {

@@ -107,6 +107,7 @@ async function continueQueues(
     queues.markDirty(queue)
     hasChanged = true
   }
+  store.keeper?.copied()
   if (hasChanged) await store.expiredQueues.save()
 }
 

@@ -35,8 +35,9 @@ export class CompactedReads {
     const end = lowestOf([range.end, ...pages.map(({ next }) => next)])
     const copies: Buffer[] = []
     let next = end
+    const kind = pages.some((page) => page.kind === 'records') ? 'records' : 'undecided'
     for (const [reader, page] of this.#pages) {
-      if (page.kind !== 'records') continue
+      if (page.kind !== kind) continue
       let usedBytes = 0
       for (const { bytes, count, queueOffset } of recordsIn(page.records)) {
         if (queueOffset >= end) break
@@ -47,14 +48,14 @@ export class CompactedReads {
       copies.push(page.records.subarray(0, usedBytes))
       this.#pages.set(reader, { ...page, records: page.records.subarray(usedBytes) })
     }
-    if (copies.length > 0)
-      return { kind: 'records', next, records: await joinedRecords(copies, this.#slices) }
+    if (copies.length > 0) return { kind, next, records: await joinedRecords(copies, this.#slices) }
     return emptyPart(pages.some(({ kind }) => kind === 'expired') ? 'expired' : 'missing', end)
   }
 
   async #load(reader: Reader, range: QueueRange): Promise<void> {
     const last = this.#pages.get(reader)
-    if (last && last.next > range.from) return
+    // an undecided page is not used up while another replica has decided these records
+    if (last && last.next > range.from && last.kind !== 'undecided') return
     const page = await reader(range)
     if (last && page.version !== last.version)
       throw new MqError(

@@ -4,11 +4,11 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { LocalRecords } from '../../store/copy/local-records.ts'
-import { emptyPart, type RecordPart } from '../../store/copy/record-source.ts'
+import { emptyPart, hasRecords, type RecordPart } from '../../store/copy/record-source.ts'
 import { TRACE_QUEUE } from '../../store/damage/record-traces.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { QueueRange } from '../../store/segments/run.ts'
+import { isUndecided, type QueueRange, UNDECIDED } from '../../store/segments/run.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
 import { CompactedReads } from './compacted-reads.ts'
 import type { Sources } from './sources.ts'
@@ -42,6 +42,8 @@ export class RangeCopy {
   #uncommittedBytes = 0
   /** The run that the writer has begun. */
   #run: QueueRange | undefined
+  /** Whether the present queue has had an undecided part. */
+  #isUndecided = false
   /** The log file of its records. */
   #fileStart: number | undefined
 
@@ -87,7 +89,12 @@ export class RangeCopy {
       end: Math.max(last.end, store.segments.sealedEnd(queue)),
     }
     const holes = new RangeSet()
-    for (const range of isWhole ? [whole] : wanted) await this.#copy({ ...queue, ...range }, isWhole, holes)
+    const ranges = new RangeSet(isWhole ? [whole] : wanted)
+    // undecided runs need each other's markers, which the other replica may have dropped
+    const [undecided] = store.segments.undecidedOf(queue)
+    if (undecided && undecided.from < last.end) ranges.add({ from: undecided.from, end: whole.end })
+    this.#isUndecided = false
+    for (const range of ranges.ranges) await this.#copy({ ...queue, ...range }, isWhole, holes)
     for (const hole of wanted.flatMap((range) => holes.inside(range))) this.#holes.push({ ...queue, ...hole })
   }
 
@@ -106,7 +113,7 @@ export class RangeCopy {
     for (let { end, from } of ranges) {
       while (from < end) {
         const { kind, next } = await this.#read({ ...queue, from, end })
-        if (kind === 'records') return true
+        if (hasRecords(kind)) return true
         from = next
       }
     }
@@ -120,6 +127,7 @@ export class RangeCopy {
       const rest = { ...range, from }
       const { kind, next, records } = await (whole ? whole.read(rest) : this.#read(rest))
       this.#checkPart(range, kind, isWhole)
+      if (kind !== 'missing') this.#follow(rest, kind === 'undecided')
       if (kind === 'missing' || (kind === 'expired' && sources.pending.size > 0)) {
         this.#endRun()
         holes.add({ from, end: next })
@@ -131,9 +139,19 @@ export class RangeCopy {
   }
 
   #checkPart(range: QueueRange, kind: RecordPart['kind'], isWhole: boolean): void {
-    if (isWhole && kind !== 'records' && !this.#joins) throw new NeedsJoin()
-    if (!isWhole && kind === 'records' && this.#parts.isCompacted(range.topic))
+    if (isWhole && !hasRecords(kind) && !this.#joins) throw new NeedsJoin()
+    if (!isWhole && hasRecords(kind) && this.#parts.isCompacted(range.topic))
       throw new MqError('busy', `the compacted topic ${range.topic} must be copied as a whole`)
+  }
+
+  /** @throws MqError busy if decided records would follow undecided ones, which would then lack their markers */
+  #follow(range: QueueRange, isPartUndecided: boolean): void {
+    if (isPartUndecided === this.#isUndecided) return
+    const runs = this.#parts.store.segments.runsOf(range)
+    if (!isPartUndecided || runs.some((run) => run.end > range.from && !isUndecided(run)))
+      throw new MqError('busy', `a transaction in topic ${range.topic} has just ended`)
+    this.#endRun()
+    this.#isUndecided = true
   }
 
   #compactedReads(): CompactedReads {
@@ -150,10 +168,10 @@ export class RangeCopy {
     const pages = await sources.read(range)
     const endOfPages = (): number => lowestOf([range.end, ...pages.map(({ next }) => next)])
     // the new run hides the records that the log has here
-    if (pages.at(-1)?.kind !== 'records' && this.#isInLog(range))
+    if (!hasRecords(pages.at(-1)?.kind) && this.#isInLog(range))
       pages.push(await own.read({ ...range, end: endOfPages() }))
     const last = pages.at(-1)
-    if (last?.kind === 'records') return last
+    if (last && hasRecords(last.kind)) return last
     const isExpired = pages.some(({ kind }) => kind === 'expired')
     return emptyPart(isExpired ? 'expired' : 'missing', endOfPages())
   }
@@ -168,7 +186,8 @@ export class RangeCopy {
   async #write(range: QueueRange, records: Buffer): Promise<void> {
     const { beforeWrite, logEnd, store } = this.#parts
     beforeWrite(records.length)
-    if (!this.#run) this.#writer.beginRun(range, range.from)
+    const note = this.#isUndecided ? UNDECIDED : ''
+    if (!this.#run) this.#writer.beginRun(range, range.from, note)
     this.#run = range
     for (const record of recordsIn(records)) {
       if (record.physicalOffset >= logEnd)
@@ -177,7 +196,7 @@ export class RangeCopy {
       // a run expires as a whole, so it has records of one log file only
       if (fileStart !== (this.#fileStart ?? fileStart)) {
         this.#writer.endRun(range, record.queueOffset)
-        this.#writer.beginRun(range, record.queueOffset)
+        this.#writer.beginRun(range, record.queueOffset, note)
       }
       this.#fileStart = fileStart
       if (this.#writer.add(record)) await this.#writer.flush()
@@ -196,6 +215,7 @@ export class RangeCopy {
     this.#endRun()
     const add = await this.#writer.finish()
     if (add.length > 0) await store.segments.commit({ add })
+    store.keeper?.copied()
     this.#writer = this.#newWriter()
     this.#uncommittedBytes = 0
   }

@@ -1,6 +1,11 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import type { RecordPage, RecordSource, SourceState } from '../../store/copy/record-source.ts'
+import {
+  hasRecords,
+  type RecordPage,
+  type RecordSource,
+  type SourceState,
+} from '../../store/copy/record-source.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { QueueRange } from '../../store/segments/run.ts'
 import type { ReplicaCalls } from '../calls/replica-calls.ts'
@@ -73,7 +78,7 @@ export class Sources {
     for (const source of this.#usable) {
       const page = await this.#readFrom(source, range)
       if (page) pages.push(page)
-      if (page?.kind === 'records') break
+      if (hasRecords(page?.kind)) break
     }
     return pages
   }

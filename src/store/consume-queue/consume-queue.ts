@@ -218,6 +218,11 @@ export class ConsumeQueue implements ArrivalSource {
     return this.#log.sealed.endOf(this)
   }
 
+  /** At most `sealedEnd`. Before this offset, the queue has only committed records, without their markers. */
+  get decidedEnd(): number {
+    return this.#log.sealed.decidedEndOf(this)
+  }
+
   /** First offset whose message is still in the log, else `maxOffset`. */
   get logStart(): number {
     this.open()

@@ -9,6 +9,7 @@ import { TRACE_QUEUE } from '../damage/record-traces.ts'
 import type { Range } from '../files/range-set.ts'
 import type { MessageStore } from '../message-store.ts'
 import { overlap, type QueueRange } from '../segments/run.ts'
+import { UNDECIDED_RUNS } from '../segments/segment-files.ts'
 import { tracesInLog } from './log-traces.ts'
 import {
   emptyPart,
@@ -136,9 +137,31 @@ export class LocalRecords implements RecordSource {
     if (!queue || from >= queue.maxOffset)
       return emptyPart(this.#store.damage.isNeeded ? 'waiting' : 'missing', end)
     if (from < queue.localStart) return emptyPart('expired', Math.min(queue.localStart, end))
-    if (from < sealedEnd) return this.#readSorted({ ...range, end: Math.min(sealedEnd, end) })
-    if (from < queue.logStart) return emptyPart('records', Math.min(queue.logStart, end))
-    return this.#readLog(queue, { ...range, end: Math.min(queue.maxOffset, end) })
+    const { decidedEnd } = queue
+    if (from < Math.min(decidedEnd, sealedEnd))
+      return this.#readSorted({ ...range, end: Math.min(decidedEnd, sealedEnd, end) })
+    if (from >= sealedEnd && from < queue.logStart) return emptyPart('records', Math.min(queue.logStart, end))
+    const part = await (from < sealedEnd
+      ? this.#readSorted({ ...range, end: Math.min(sealedEnd, end) })
+      : this.#readLog(queue, { ...range, end: Math.min(queue.maxOffset, end) }))
+    return part?.kind === 'records' ? this.#committedOf(queue, from, part) : part
+  }
+
+  /** Leaves out markers and aborted records, and ends before an open transaction, unless the part begins in one. */
+  #committedOf(queue: ConsumeQueue, from: number, part: RecordPart): RecordPart {
+    const { features, keeper } = this.#store
+    if (!keeper) return part
+    const kept: Buffer[] = []
+    for (const record of recordsIn(part.records)) {
+      const fate = keeper.fateOf(queue, record)
+      if (fate === 'kept') kept.push(part.records.subarray(record.at, record.at + record.bytes))
+      if (fate !== 'undecided') continue
+      if (!features.state.used.includes(UNDECIDED_RUNS.name))
+        throw new MqError('busy', `topic ${queue.topic} has an open transaction`)
+      if (record.queueOffset <= from) return { ...part, kind: 'undecided' }
+      return { ...part, records: Buffer.concat(kept), next: record.queueOffset }
+    }
+    return { ...part, records: Buffer.concat(kept) }
   }
 
   async #readTraces(range: QueueRange): Promise<RecordPart | undefined> {
@@ -196,11 +219,11 @@ export class LocalRecords implements RecordSource {
     }
     const records = Buffer.allocUnsafe(reader.slices.bytes)
     reader.slices.copyTo(records, 0)
-    return this.#keptOf(queue, records, { from, end: reader.nextBeginOffset })
+    return this.#completeOf(records, { from, end: reader.nextBeginOffset })
   }
 
   /** Offsets in the log have no gaps, except where the reader has skipped damage. */
-  #keptOf(queue: ConsumeQueue, records: Buffer, { from, end }: Range): RecordPart {
+  #completeOf(records: Buffer, { from, end }: Range): RecordPart {
     const { keeper } = this.#store
     const kept: Buffer[] = []
     let [next, bytes, resumesAt] = [from, 0, end]
@@ -209,9 +232,7 @@ export class LocalRecords implements RecordSource {
       const record = keeper ? keeper.completed(stored) : stored
       if (!record || resumesAt > next || bytes >= PAGE_BYTES) break
       next = record.queueOffset + record.count
-      const fate = keeper?.fateOf(queue, record)
-      if (fate === 'undecided') throw new MqError('busy', `topic ${queue.topic} has an open transaction`)
-      if (fate !== 'dropped') kept.push(record.buffer.subarray(record.at, record.at + record.bytes))
+      kept.push(record.buffer.subarray(record.at, record.at + record.bytes))
       bytes += record.bytes
     }
     if (next === from) return emptyPart('missing', Math.max(resumesAt, from + 1))

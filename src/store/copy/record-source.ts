@@ -32,9 +32,10 @@ export interface QueueList {
 
 /**
  * `records`: offsets without a record have none any more. `expired`: the queue begins later. `waiting`: the
- * replica is repairing them itself. `missing`: it does not have them.
+ * replica is repairing them itself. `missing`: it does not have them. `undecided`: like `records`, from the first
+ * open transaction on, so with markers and aborted records.
  */
-export const PAGE_KINDS = ['records', 'expired', 'waiting', 'missing'] as const
+export const PAGE_KINDS = ['records', 'expired', 'waiting', 'missing', 'undecided'] as const
 
 /** What a replica has from an offset up to `next`. */
 export interface RecordPart {
@@ -47,6 +48,10 @@ export interface RecordPart {
 export interface RecordPage extends RecordPart {
   /** Changes when the replica rewrites the queue before the end of the range. */
   readonly version: string
+}
+
+export function hasRecords(kind: RecordPart['kind'] | undefined): boolean {
+  return kind === 'records' || kind === 'undecided'
 }
 
 /** A part without records. */

@@ -34,6 +34,10 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return Math.min(end, queue.maxOffset)
   }
 
+  decidedEndOf(queue: ConsumeQueue): number {
+    return this.#segments.undecidedOf(queue)[0]?.from ?? this.endOf(queue)
+  }
+
   /** See `SegmentReads.remoteRun`. */
   remoteRun(queue: ConsumeQueue, queueOffset: number): Run | undefined {
     return queueOffset < queue.sealedEnd ? this.reads.remoteRun(queue, queueOffset) : undefined

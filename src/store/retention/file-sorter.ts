@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
+import type { Feature } from '../../base/release.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
@@ -12,7 +13,8 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { passLost } from '../damage/needed-walk.ts'
 import { RecordTraces, TRACE_QUEUE } from '../damage/record-traces.ts'
-import type { Segment } from '../segments/run.ts'
+import { type Segment, UNDECIDED } from '../segments/run.ts'
+import { UNDECIDED_RUNS } from '../segments/segment-files.ts'
 import { storedKeysOf } from '../segments/segment-keys.ts'
 import { dryWriter, spaceOf } from '../segments/segment-space.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
@@ -41,9 +43,11 @@ export interface SortedStore {
   readonly damage: LogDamage
   readonly queues: ConsumeQueueTable
   readonly segments: Segments
+  readonly features: { use(feature: Feature): void }
   readonly tier: Tier | undefined
   readonly isTiered: boolean
   readonly isOpen: boolean
+  readonly confirmedEnd: number
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined
 }
 
@@ -71,6 +75,8 @@ interface QueueState {
   /** Set from the first live offset on. */
   queue: ConsumeQueue | undefined
   writer: SegmentWriter | undefined
+  /** Whether all further records are kept as they are, because earlier ones need their markers. */
+  isUndecided: boolean
 }
 
 /** Reads the oldest log file once, and writes its live records into segments. An instance makes one pass. */
@@ -155,7 +161,7 @@ export class FileSorter {
 
   /** @returns whether the record is kept, or was compacted before */
   #take(record: RecordScan): boolean {
-    const { keeper, rules } = this.#job
+    const { rules } = this.#job
     const { count, physicalOffset, queueOffset, topic } = record
     if (physicalOffset < rules.deletedEnd(topic)) return false
     const state = this.#stateOf(topic, record.queueId)
@@ -166,17 +172,30 @@ export class FileSorter {
       return false
     }
     const queue = state.queue && queueOffset === state.next ? state.queue : this.#queueWith(record)
-    if (!queue) return false
-    const fate = keeper.fateOf(queue, record)
-    if (fate === 'undecided') throw new MqError('busy', `topic ${topic} has an open transaction`)
-    if (!state.queue) {
+    return queue !== undefined && this.#takeLive(record, queue, state)
+  }
+
+  #takeLive(record: RecordScan, queue: ConsumeQueue, state: QueueState): boolean {
+    const { keeper } = this.#job
+    const { count, queueOffset, topic } = record
+    const fate = state.isUndecided ? 'undecided' : keeper.fateOf(queue, record)
+    if (!state.queue || (fate === 'undecided' && !state.isUndecided)) {
+      state.writer?.endRun(queue, queueOffset)
       state.queue = queue
-      state.writer = this.#writerOf(queue)
-      state.writer.beginRun(queue, queueOffset)
+      state.isUndecided = fate === 'undecided'
+      state.writer = state.isUndecided ? this.#undecidedWriter(topic) : this.#writerOf(queue)
+      state.writer.beginRun(queue, queueOffset, state.isUndecided ? UNDECIDED : '')
     }
     state.next = queueOffset + count
-    if (fate === 'kept') this.#add(state.writer, keeper.completed(record))
-    return fate === 'kept'
+    if (fate !== 'dropped') this.#add(state.writer, keeper.completed(record))
+    return fate !== 'dropped'
+  }
+
+  #undecidedWriter(topic: string): SegmentWriter {
+    const { keeper, store } = this.#job
+    if (!keeper.canSortUndecided) throw new MqError('busy', `topic ${topic} has an open transaction`)
+    if (!this.#isDry) store.features.use(UNDECIDED_RUNS)
+    return this.#writers.get(UNDECIDED) ?? this.#newWriter(UNDECIDED, false)
   }
 
   #add(writer: SegmentWriter | undefined, record: RecordScan | undefined): void {
@@ -202,6 +221,7 @@ export class FileSorter {
       next,
       queue: undefined,
       writer: undefined,
+      isUndecided: store.segments.undecidedOf({ topic, queueId }).length > 0,
     }
     this.#topics.set(topic, (states ?? new Map()).set(queueId, state))
     return state
@@ -225,18 +245,18 @@ export class FileSorter {
     const isTiered = rules.isTiered(queue)
     const sharedClass = isTiered ? TIERED_CLASS : SHARED_CLASS
     const label = isShared ? sharedClass : own
-    const writer = this.#writers.get(label) ?? this.#newWriter(label, isTiered)
-    this.#writers.set(label, writer)
-    return writer
+    return this.#writers.get(label) ?? this.#newWriter(label, isTiered)
   }
 
   #newWriter(label: string, isTiered: boolean): SegmentWriter {
     const { host, store } = this.#job
     const options = { logEnd: this.#end, label, ...(isTiered && { fileBytes: TIERED_FILE_BYTES }) }
-    if (!this.#isDry)
-      return store.segments.writer(options, this.#job.isGentle ? GENTLE_STEPS.writer : undefined)
     const keysOf = store.settings.index && storedKeysOf
-    return dryWriter({ random: host.random, slices: this.#slices, keysOf }, options)
+    const writer = this.#isDry
+      ? dryWriter({ random: host.random, slices: this.#slices, keysOf }, options)
+      : store.segments.writer(options, this.#job.isGentle ? GENTLE_STEPS.writer : undefined)
+    this.#writers.set(label, writer)
+    return writer
   }
 }
 

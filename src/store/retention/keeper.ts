@@ -11,6 +11,8 @@ export const TIERED_CLASS = 'tiered'
 export interface Keeper {
   /** Whether the group lets this store write segments. */
   readonly canSort: boolean
+  /** Whether these may have undecided runs. If not, an `undecided` record holds its file. */
+  readonly canSortUndecided: boolean
   /** Whether a setting or a start offset decides how long some records live. */
   readonly hasRules: boolean
   /** Whether some records die only by further appends, so that the disk must not fill completely. */
@@ -37,7 +39,7 @@ export interface Keeper {
   whenSettled(): Promise<boolean>
   /**
    * Log offset from which on no file can be sorted now.
-   * @param isUrgent whether to try files that may have `undecided` records
+   * @param isUrgent whether to try all files that may have `undecided` records
    */
   heldFrom(isUrgent: boolean): Promise<number>
   /**
@@ -45,7 +47,11 @@ export interface Keeper {
    * @returns false if it must be called again after a checkpoint
    */
   saveStateBefore(end: number): Promise<boolean>
-  /** Decides about a record that the rules keep. An `undecided` one holds its file. */
+  /** Called when runs were copied from another replica. Undecided ones can have marks that this one has never read. */
+  copied(): void
+  /** Whether no record of a queue before an offset is `undecided`. */
+  isDecided(queue: ConsumeQueue, end: number): boolean
+  /** Decides about a record that the rules keep. */
   fateOf(queue: ConsumeQueue, record: RecordScan): 'kept' | 'dropped' | 'undecided'
   /**
    * Returns a kept record in a form that needs no other one of its log file. It is valid until the next call.
@@ -88,8 +94,8 @@ export interface KeepRules {
   isProtected(topic: string): boolean
   /** Store time before which the runs of a protected topic expire; 0 if only its start offsets decide. */
   expiryOf(topic: string): number
-  /** Whether the records of a queue may leave this machine for the bucket. */
-  isTiered(queue: TopicQueue): boolean
+  /** Whether the records of a queue, or of a run, may leave this machine for the bucket. */
+  isTiered(queue: TopicQueue & { readonly note?: string }): boolean
   /** Log offset before which the records of this name belong to a deleted topic. */
   deletedEnd(topic: string): number
   /** Records of one class expire at about the same age, so they share files. */

@@ -1,7 +1,8 @@
 import { MqError } from '../../base/errors.ts'
 import { highestOf } from '../../base/lists.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
-import { recordsIn } from '../../protocol/message/record-scan.ts'
+import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { type Run, runIndexFrom, type Segment, TRACE_TOPIC } from '../segments/run.ts'
 import type { SegmentWriter } from '../segments/segment-writer.ts'
 import type { Tier } from '../segments/tier.ts'
@@ -87,14 +88,38 @@ export class ReclaimStep {
   }
 
   /** Moves some runs of a segment into a new one. */
-  async separate({ label, logEnd }: Segment, runs: readonly Run[]): Promise<void> {
-    const { host, store } = this.#basis
+  async separate(segment: Segment, runs: readonly Run[]): Promise<void> {
     await this.#settle()
+    await this.#replace(runs, segment, false)
+  }
+
+  /** Replaces undecided runs of one segment and class, whose transactions have ended, by their committed records. */
+  async decide(segment: Segment, runs: readonly Run[]): Promise<void> {
+    const { rules, store } = this.#basis
+    await this.#settle()
+    // a power loss must not take back the markers
+    await store.log.datasync()
+    store.segments.decidedAt = store.confirmedEnd
+    await this.#replace(runs, { logEnd: segment.logEnd, label: rules.classOf(runs[0] as Run) }, true)
+    store.tier?.hurry()
+  }
+
+  async #replace(
+    runs: readonly Run[],
+    { label, logEnd }: Pick<Segment, 'label' | 'logEnd'>,
+    decides: boolean,
+  ): Promise<void> {
+    const { host, store } = this.#basis
     const [slices, writer] = [new WorkSlices(host.clock), store.segments.writer({ logEnd, label })]
     try {
       for (const run of runs) {
-        writer.beginRun(run, run.from, run.note)
-        await this.#copy(run, writer, slices)
+        writer.beginRun(run, run.from, decides ? '' : run.note)
+        await this.#copy(
+          run,
+          writer,
+          slices,
+          decides ? store.queues.existing(run.topic, run.queueId) : undefined,
+        )
         writer.endRun(run, run.end)
       }
       const add = await writer.finish()
@@ -119,7 +144,8 @@ export class ReclaimStep {
     return runs[runIndexFrom(runs, run.from) - 1] === previous
   }
 
-  async #copy(run: Run, writer: SegmentWriter, slices: WorkSlices): Promise<void> {
+  /** @param decided the queue of the run, if its markers and aborted records are left out */
+  async #copy(run: Run, writer: SegmentWriter, slices: WorkSlices, decided?: ConsumeQueue): Promise<void> {
     const live = this.#basis.rules.liveOf(run)
     for await (const block of this.#basis.store.segments.reads.records(run)) {
       for (const record of recordsIn(block)) {
@@ -127,11 +153,17 @@ export class ReclaimStep {
           run.topic === TRACE_TOPIC
             ? lifeOfTrace(this.#basis, record) === 'dead'
             : live?.has(record.queueOffset) === false
-        if (!isDead && writer.add(record)) await writer.flush()
+        if (!isDead && this.#isCommitted(decided, record) && writer.add(record)) await writer.flush()
       }
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       this.#checkCurrent([])
     }
+  }
+
+  #isCommitted(queue: ConsumeQueue | undefined, record: RecordScan): boolean {
+    const fate = queue ? this.#basis.keeper.fateOf(queue, record) : 'kept'
+    if (fate === 'undecided') throw new MqError('busy', `topic ${record.topic} has an open transaction`)
+    return fate === 'kept'
   }
 
   async #settle(): Promise<void> {

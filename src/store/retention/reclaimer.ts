@@ -1,11 +1,10 @@
 import { isBusy, isDiskFull, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
-import type { Feature } from '../../base/release.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { CopyRule } from '../append/durability.ts'
 import type { TopicDeletions } from '../consume-queue/topic-deletions.ts'
 import type { IndexService } from '../index/index-service.ts'
-import type { Segment } from '../segments/run.ts'
+import { overlap, type Run, type Segment } from '../segments/run.ts'
 import { SEGMENTS } from '../segments/segment-files.ts'
 import { spaceOf } from '../segments/segment-space.ts'
 import { DeadTraces } from './dead-traces.ts'
@@ -39,12 +38,10 @@ const SPACE_FACTOR_MAX = 6
 /** The parts of a store that reclaiming uses. */
 export interface ReclaimedStore extends SortedStore {
   readonly index: IndexService | undefined
-  readonly features: { use(feature: Feature): void }
   readonly keeper: Keeper | undefined
   readonly copyRule: CopyRule | undefined
   readonly deletions: TopicDeletions
   readonly expiredEnd: number
-  readonly confirmedEnd: number
   readonly refusal: string | undefined
   readonly deletesForSpace: boolean
 }
@@ -166,6 +163,7 @@ export class Reclaimer {
     // replicas sort only after their master has used the feature, and their disks may be smaller
     if (store.copyRule && store.log.files.fileCount > 1 && keeper.canSort && keeper.hasRules)
       store.features.use(SEGMENTS)
+    await this.#decide(keeper)
     if (!isAsked && this.#isResting) return false
     if (this.#traces.due(this.#parts).length > 0) await this.#attempt(() => this.#dropTraces(keeper))
     let outcome: Outcome = 'freed'
@@ -179,6 +177,33 @@ export class Reclaimer {
     const nowMs = host.clock.monoMs()
     this.#heldSinceMs = this.pressure() === 'full' ? (this.#heldSinceMs ?? nowMs) : undefined
     return nowMs - (this.#heldSinceMs ?? nowMs) >= PATIENCE_MS
+  }
+
+  /** Replaces the undecided runs whose transactions have ended. Those of a queue go in their order. */
+  async #decide(keeper: Keeper): Promise<void> {
+    const { damage, queues, segments } = this.#parts.store
+    if (damage.sorted.isIncomplete) return
+    const isDue = (run: Run): boolean => {
+      const queue = queues.existing(run.topic, run.queueId)
+      return (
+        queue !== undefined &&
+        keeper.isDecided(queue, run.end) &&
+        !segments.damage.waiting.some((each) => overlap(each, run))
+      )
+    }
+    const step = async (): Promise<Outcome> => {
+      const due = segments.firstUndecided().filter(isDue)
+      const [first] = due
+      if (!first) return 'exhausted'
+      const basis = await this.#basis(keeper, this.#parts.store.expiredEnd, false)
+      const { classOf } = basis.rules
+      const runs = due.filter((run) => run.segment === first.segment && classOf(run) === classOf(first))
+      const bytes = runs.reduce((sum, run) => sum + run.bytes, 0)
+      if (!this.#hasRoom(spaceOf(first.segment, bytes))) return 'exhausted'
+      await new ReclaimStep(basis).decide(first.segment, runs)
+      return 'freed'
+    }
+    while (segments.firstUndecided().length > 0 && (await this.#attempt(step)) === 'freed');
   }
 
   async #dropTraces(keeper: Keeper): Promise<Outcome> {

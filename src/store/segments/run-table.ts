@@ -1,6 +1,6 @@
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { QueueStart } from './manifest.ts'
-import type { Run, Segment } from './run.ts'
+import { isUndecided, type Run, type Segment } from './run.ts'
 import type { IsDeleted } from './segment-directory.ts'
 
 /** What the manifest has of a queue. A deletion of the topic hides all of it. */
@@ -17,6 +17,8 @@ export class RunTable {
   segments: readonly Segment[] = []
   readonly topics = new Map<string, Map<number, SealedQueue>>()
   readonly isDeleted: IsDeleted
+  /** A change of a queue replaces its list of runs. */
+  readonly #undecided = new WeakMap<readonly Run[], readonly Run[]>()
 
   constructor(isDeleted: IsDeleted) {
     this.isDeleted = isDeleted
@@ -67,6 +69,16 @@ export class RunTable {
 
   runsOf(queue: TopicQueue): readonly Run[] {
     return this.visible(queue)?.runs ?? NO_RUNS
+  }
+
+  undecidedOf(queue: TopicQueue): readonly Run[] {
+    const runs = this.runsOf(queue)
+    let found = this.#undecided.get(runs)
+    if (!found) {
+      found = runs.filter(isUndecided)
+      this.#undecided.set(runs, found)
+    }
+    return found
   }
 
   #set(queue: SealedQueue): SealedQueue {

@@ -42,6 +42,16 @@ export interface Run extends WrittenRun {
   readonly isCut: boolean
 }
 
+/**
+ * The note of a run that has its records as the log had them, with markers and aborted records. A queue has such runs
+ * from its first open transaction on, until `ReclaimStep.decide` replaces them.
+ */
+export const UNDECIDED = 'undecided'
+
+export function isUndecided({ note }: Pick<Run, 'note'>): boolean {
+  return note === UNDECIDED
+}
+
 /** An immutable file with runs. */
 export interface Segment {
   readonly name: string

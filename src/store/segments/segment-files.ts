@@ -6,6 +6,9 @@ import { allLogDirs, type LogPlace, type StorePlace } from '../store-settings.ts
 
 export const SEGMENTS: Feature = { name: 'segments', level: 5 }
 
+/** An older program would take all records of such runs for committed. See `UNDECIDED`. */
+export const UNDECIDED_RUNS: Feature = { name: 'undecided-runs', level: 12 }
+
 /** Whether this store or another one of its group has begun to write segments. */
 export function usesSegments(store: {
   readonly features: { readonly state: { readonly used: readonly string[] } }

@@ -46,6 +46,8 @@ const RUNS_PER_SLICE = 4096
 
 /** The records of a store that were sorted by queue (docs/internals/segments.md). */
 export class Segments {
+  /** End of the log when this process last replaced undecided runs. Their successors depend on the markers before it. */
+  decidedAt = 0
   readonly reads: SegmentReads
   readonly damage: SegmentDamage
   readonly remote: RemoteSegments
@@ -164,6 +166,16 @@ export class Segments {
   /** Segments serve the offsets before this one, also if the log has them. 0 if the queue has no run. */
   sealedEnd(queue: TopicQueue): number {
     return this.runsOf(queue).at(-1)?.end ?? 0
+  }
+
+  /** Ascending. See `UNDECIDED`. */
+  undecidedOf(queue: TopicQueue): readonly Run[] {
+    return this.#table.undecidedOf(queue)
+  }
+
+  /** The first undecided run of each queue that has one. */
+  firstUndecided(): Run[] {
+    return [...this.#table.queues()].flatMap((queue) => this.undecidedOf(queue)[0] ?? [])
   }
 
   /** No run can begin before this offset, which a commit has set. */

@@ -141,6 +141,11 @@ export class Publisher {
     return step.length < waiting.length
   }
 
+  /** Whether new history could have records whose commit a replacement would not find in the archive. */
+  get lacksMarkers(): boolean {
+    return this.#parts.broker.store.segments.decidedAt > (this.published.manifest.snapshot?.log.end ?? 0)
+  }
+
   /** Whether the store must first sort as far as the former owner. Until then, it names objects that may be deleted. */
   get isBehind(): boolean {
     const { log, segments } = this.#parts.broker.store
@@ -203,6 +208,7 @@ export class Publisher {
       if (segment.isSuccessor || segment.object !== undefined) return true
       // replicas compact by themselves, and a mix of their results could bring back deleted keys
       if (segment.logEnd > store.log.minOffset || segment.label === COMPACTED_CLASS) return false
+      if (this.lacksMarkers) return false
       rules ??= keeper.rules()
       return segment.runs.every(rules.isTiered)
     }

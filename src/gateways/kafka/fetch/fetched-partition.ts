@@ -1,6 +1,7 @@
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
+import type { AbortedRange } from '../../../broker/producers/aborted-ranges.ts'
 import type { TopicPolicy } from '../../../broker/retention/topic-policies.ts'
 import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -39,6 +40,8 @@ export class FetchedPartition implements BatchTarget {
   errorCode: number = ErrorCode.NONE
   /** Offset of the first transactional record in `pieces`, by producer id. */
   #firstOffsets: Map<number, number> | undefined
+  /** By the offset of the marker. They are noted at each read: the broker forgets them when it drops their records. */
+  #abortedRanges: Map<number, AbortedRange> | undefined
   readonly #broker: Broker
   /** Leader epoch of the offset before `next`, if that has no record. */
   #skippedEpoch = -1
@@ -78,12 +81,17 @@ export class FetchedPartition implements BatchTarget {
   /** @throws the disk's error */
   continueAt(next: number): void {
     if (next > this.writtenEnd) this.#skippedEpoch = epochAt(this.#broker, this.view, next - 1)
+    if (this.#firstOffsets)
+      for (const range of this.#broker.producers.abortedIn(this.queue, this.next, this.writtenEnd)) {
+        this.#abortedRanges ??= new Map()
+        this.#abortedRanges.set(range.markerOffset, range)
+      }
     this.next = next
   }
 
   noteTransactional(producerId: number, offset: number): void {
-    // segments have only committed records. The gaps of their markers must not end the response
-    if (offset < this.queue.sealedEnd) return
+    // the gaps of dropped markers must not end the response
+    if (offset < this.queue.decidedEnd) return
     this.#firstOffsets ??= new Map()
     if (!this.#firstOffsets.has(producerId)) this.#firstOffsets.set(producerId, offset)
   }
@@ -108,7 +116,7 @@ export class FetchedPartition implements BatchTarget {
       highWatermark: queue.maxOffset,
       lastStableOffset: this.view.stableEnd,
       logStartOffset: this.view.start,
-      abortedTransactions: isCommitted ? this.#aborted(this.#broker) : null,
+      abortedTransactions: isCommitted ? this.#aborted() : null,
       // otherwise the client would ask for the offsets without records again and again
       records:
         next > Math.max(from, this.writtenEnd)
@@ -117,14 +125,14 @@ export class FetchedPartition implements BatchTarget {
     }
   }
 
-  #aborted({ producers }: Broker): Aborted[] {
+  #aborted(): Aborted[] {
     const firstOffsets = this.#firstOffsets
     if (!firstOffsets) return []
     const firstOf = (producerId: number): number => firstOffsets.get(producerId) ?? Number.POSITIVE_INFINITY
     // kafkajs takes one entry from the list for each record, so they must be in the order of these records
     const placeOf = ({ firstOffset, producerId }: Aborted): number =>
       Math.max(firstOffset, firstOf(producerId))
-    const all = producers.abortedIn(this.queue, this.from, this.writtenEnd)
+    const all = [...(this.#abortedRanges?.values() ?? [])]
     // the marker of an earlier one is deleted or damaged, so clients would take the next transaction for a part of it
     const present = all.filter(({ markerOffset, producerId }) => markerOffset >= firstOf(producerId))
     return present.sort((a, b) => placeOf(a) - placeOf(b))

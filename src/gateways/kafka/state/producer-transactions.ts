@@ -5,9 +5,11 @@ import type { StoredTable } from '../../../broker/metadata/metadata.ts'
 import type { StateLogParts } from '../../../broker/metadata/state-log.ts'
 import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
 import type { Confirmations } from '../../../broker/replication/confirmations.ts'
+import type { SpentRecords } from '../../../broker/retention/spent-records.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
 import type { CopyPromises } from './copy-promises.ts'
+import { hasLostRecords, type LostRecordsParts, withFrom } from './lost-records.ts'
 import { type Marker, type MarkerParts, Markers } from './markers.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { PendingOffsets } from './pending-offsets.ts'
@@ -50,11 +52,12 @@ const RETRY_MS = 1000
 /** A producer has this long to find the broker after its start. */
 const GRACE_MS = 5000
 
-interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts {
+interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts, LostRecordsParts {
   readonly confirmations: Confirmations
   readonly ids: ProducerIds
   readonly promises: CopyPromises
   readonly slots: Slots
+  readonly spent: SpentRecords
   readonly topics: TopicTable
 }
 
@@ -98,6 +101,14 @@ export class ProducerTransactions {
       effects: this.#committed,
       revise: (state) => ({ ...state, offsets: this.pendingOffsets.validOf(state.offsets) }),
       stored: (state) => this.#stored(state),
+    })
+    parts.spent.topics.push({
+      topic: TRANSACTION_TABLE.topic,
+      neededFrom: () => this.#table.neededFrom,
+      neededOffsets: () => [
+        ...this.#table.neededOffsets,
+        ...Array.from(this.#committed.table.all.values(), ({ at }) => at),
+      ],
     })
     this.#markers = new Markers(parts)
     this.#open = new OpenTransactions(parts.scope, this.pendingOffsets, (state) => this.#timeOut(state))
@@ -173,6 +184,7 @@ export class ProducerTransactions {
   async change(given: Omit<TransactionState, 'changedMs'>): Promise<TransactionState> {
     const state = {
       ...given,
+      queues: given.queues.map((queue) => withFrom(this.#parts.store, queue)),
       offsets: this.pendingOffsets.validOf(given.offsets),
       promise: this.promises.next(given),
       changedMs: this.nowMs,
@@ -236,6 +248,19 @@ export class ProducerTransactions {
       status,
       offsets: isCommit ? state.offsets : [],
     })
+  }
+
+  /** Whether an open transaction must be aborted instead of committed. That is logged. */
+  lacksRecords(state: TransactionState): boolean {
+    const queue = isClosing(state)
+      ? undefined
+      : state.queues.find((each) => hasLostRecords(this.#parts, each))
+    if (queue)
+      this.#parts.log.warn(
+        { transactionalId: state.id, topic: queue.topic, queueId: queue.queueId },
+        'aborting a Kafka transaction: its records were deleted before its commit. Check cleanFileForciblyEnable',
+      )
+    return queue !== undefined
   }
 
   /** Ends the epoch of a producer whose promise cannot be kept. Like a timeout. */

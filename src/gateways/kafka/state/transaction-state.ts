@@ -31,6 +31,11 @@ export interface PendingOffset extends TopicQueue {
   readonly sentAt: number
 }
 
+export interface AddedQueue extends TopicQueue {
+  /** The transaction has no record before this offset. `ProducerTransactions.change` sets it. */
+  readonly from?: number | undefined
+}
+
 /** What decides whether this group may have lost a part of a producer's work. */
 export interface StampedProducer extends ProducerEpoch {
   /** From `ProducerIds.stamp`, when a branch began or an id moved here; or `LOST`. Default: the producer id. */
@@ -73,7 +78,7 @@ export interface TransactionState extends StampedProducer {
   readonly timeoutMs: number
   readonly status: TransactionStatus
   /** Only an open transaction has queues and groups. */
-  readonly queues: readonly TopicQueue[]
+  readonly queues: readonly AddedQueue[]
   readonly groups: readonly string[]
   /** Of an open transaction, and in the record of its commit. */
   readonly offsets: readonly PendingOffset[]
@@ -201,7 +206,7 @@ function readState(fields: JsonFields): TransactionState {
     heir: heir && readProducer(heir),
     timeoutMs: fields.integer('timeoutMs'),
     status: fields.word('status', STATUSES),
-    queues: fields.objects('queues', readQueue),
+    queues: fields.objects('queues', (each) => ({ ...readQueue(each), from: each.optionalInteger('from') })),
     groups: fields.texts('groups'),
     offsets: fields.objects('offsets', readOffset),
     minCopies: fields.integer('minCopies', 1),

@@ -26,6 +26,8 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
     if (!isCommit) coordinator.checkPromise(known)
     if (!isCommit && known.status === 'empty') return
     checkEnd(known, isCommit)
+    if (isCommit && parts.state.producerTransactions.lacksRecords(known))
+      await coordinator.abort(known, 'aborted', call)
     const state = { ...known, minCopies: minCopiesOf(parts, known) }
     if (!isCommit || state.participants.length === 0)
       await parts.state.producerTransactions.end(state, isCommit)

@@ -71,6 +71,10 @@ export class Branches {
       checkTerm(known, term)
       // the move may be cancelled already, and its rows would then undo the vote
       if (isArriving(this.#parts, id)) throw moving(id)
+      if (this.#transactions.lacksRecords(known)) {
+        await this.#transactions.end(known, false)
+        return 'aborted'
+      }
       const state = await this.#transactions.change({ ...known, branch: { term, isPrepared: true } })
       noteStep(this.#parts, id, 'prepare-stored')
       return state

@@ -1,0 +1,126 @@
+import { firstIndex } from '../../base/first-index.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { Urgency } from '../../store/retention/keeper.ts'
+import { SEGMENTS } from '../../store/segments/segment-files.ts'
+import type { LiveOffsets } from '../../store/sizes/live-offsets.ts'
+
+/** Time between two censuses while the disk has space. Each costs two syncs. */
+const REST_MS = 5000
+
+/** From so many records on, a store sorts its log for them alone. */
+const SORTED_RECORDS_MIN = 10_000
+
+/** A system topic with one queue, whose records are of no use once the tables have their effects. */
+export interface StateTopic {
+  readonly topic: string
+  /** A start needs all records from this offset on. */
+  neededFrom(): number
+  /** The earlier records that are needed too. */
+  neededOffsets?(): number[]
+}
+
+interface Census {
+  /** By topic. */
+  readonly live: ReadonlyMap<string, NeededOffsets>
+  /** The records that replace the others are before this log offset. */
+  readonly logEnd: number
+}
+
+/** Finds the records of state topics that no start or takeover needs. Each replica does so from its own tables. */
+export class SpentRecords {
+  /** By topic. It is replaced, and never changed. */
+  live: Census['live'] = new Map()
+  readonly topics: StateTopic[] = []
+  readonly #store: MessageStore
+  readonly #metadata: { storeAll(): Promise<boolean> }
+  #pending: Census | undefined
+  #restsUntilMs = 0
+
+  constructor(store: MessageStore, metadata: { storeAll(): Promise<boolean> }) {
+    this.#store = store
+    this.#metadata = metadata
+  }
+
+  /** False for a store that RocketMQ can still open. */
+  get areWorthSorting(): boolean {
+    const hasLeftRocketmq = this.#store.features.state.format >= SEGMENTS.level
+    return hasLeftRocketmq && this.topics.some(({ topic }) => this.#endOf(topic) >= SORTED_RECORDS_MIN)
+  }
+
+  liveOf({ queueId, topic }: TopicQueue, live = this.live): LiveOffsets | undefined {
+    return queueId === 0 ? live.get(topic) : undefined
+  }
+
+  /** Updates `live`. A census counts when its tables and its log are durable, and the replicas have that log. */
+  async findDead(urgency: Urgency): Promise<void> {
+    const { copyRule, log } = this.#store
+    if (!this.#isValid(this.live)) this.live = new Map()
+    const census = this.#pending ?? this.#take(urgency)
+    this.#pending = census
+    if (!census) return
+    const copiedEnd = copyRule?.isRevocable
+      ? undefined
+      : copyRule?.sortableEnd?.(urgency === 'filling' || urgency === 'full')
+    if (census.logEnd > (copiedEnd ?? census.logEnd)) return
+    if (log.durableEnd < census.logEnd) await log.datasync()
+    if (log.durableEnd < census.logEnd || !(await this.#metadata.storeAll())) return
+    this.#pending = undefined
+    if (this.#isValid(census.live)) this.live = census.live
+  }
+
+  #take(urgency: Urgency): Census | undefined {
+    const nowMs = this.#store.clock.monoMs()
+    if (urgency === 'none' && nowMs < this.#restsUntilMs) return undefined
+    this.#restsUntilMs = nowMs + REST_MS
+    const live = new Map(this.live)
+    let hasChanged = false
+    for (const source of this.topics) {
+      const [from, end] = [source.neededFrom(), this.#endOf(source.topic)]
+      // the tables of a slave can be ahead of its log
+      if (from >= end || from <= (live.get(source.topic)?.from ?? 0)) continue
+      const offsets = source.neededOffsets?.() ?? []
+      if (offsets.some((offset) => offset >= end)) continue
+      live.set(source.topic, new NeededOffsets(from, offsets))
+      hasChanged = true
+    }
+    return hasChanged ? { live, logEnd: this.#store.confirmedEnd } : undefined
+  }
+
+  /** A slave can get older tables from a new master. */
+  #isValid(live: Census['live']): boolean {
+    return this.topics.every((source) => source.neededFrom() >= (live.get(source.topic)?.from ?? 0))
+  }
+
+  #endOf(topic: string): number {
+    return orIfUnreadable(0, () => this.#store.queues.existing(topic, 0)?.maxOffset ?? 0)
+  }
+}
+
+/** All offsets from one on, and some before it. */
+class NeededOffsets implements LiveOffsets {
+  readonly first: number
+  readonly from: number
+  readonly #earlier: Float64Array
+
+  constructor(from: number, offsets: readonly number[]) {
+    this.from = from
+    this.#earlier = Float64Array.from(new Set(offsets.filter((offset) => offset < from))).sort()
+    this.first = this.#earlier[0] ?? from
+  }
+
+  has(offset: number): boolean {
+    return this.countIn(offset, offset + 1) > 0
+  }
+
+  countIn(from: number, end: number): number {
+    return this.#countBefore(end) - this.#countBefore(from)
+  }
+
+  #countBefore(offset: number): number {
+    const earlier = this.#earlier
+    if (offset >= this.from) return earlier.length + offset - this.from
+    return firstIndex(0, earlier.length, (index) => (earlier[index] as number) >= offset)
+  }
+}
