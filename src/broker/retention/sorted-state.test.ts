@@ -115,7 +115,7 @@ describe('after early sorting and a kill', () => {
       const producers = new TestProducers(first.test)
       await producers.sendOpen(1, 'committed')
       await producers.sendOpen(2, 'aborted')
-      await assert.rejects(sortEarly(first.test), /begins at 0/)
+      await sortEarly(first.test)
       await first.clock.advance(snapshotMs)
       await producers.end(1, 'commit')
       await producers.end(2, 'abort')

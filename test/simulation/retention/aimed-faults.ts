@@ -32,6 +32,7 @@ const CHANCES: Readonly<Record<Job, number>> = {
   sort: 0.2,
   compaction: 0.3,
   rewrite: 0.5,
+  decision: 0.4,
   copy: 0.6,
   migration: 0.7,
 }

@@ -1,6 +1,6 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { type ClientParts, TopicClient } from './topic-client.ts'
-import { TOPIC_PLANS } from './topic-plans.ts'
+import { HELD_PLAN, TOPIC_PLANS } from './topic-plans.ts'
 
 export const FILE_BYTES = 65_536
 
@@ -19,20 +19,22 @@ export class RetentionLoad {
   liveBytes = 0
   readonly #parts: ClientParts
   readonly #clients: readonly TopicClient[]
+  readonly #holder: TopicClient
   #loops: Promise<void>[] = []
   #isSending = false
   #failure: unknown
 
   constructor(parts: ClientParts) {
     this.#parts = parts
-    this.#clients = TOPIC_PLANS.map((plan) => new TopicClient(parts, plan))
+    this.#holder = new TopicClient(parts, HELD_PLAN)
+    this.#clients = [...TOPIC_PLANS.map((plan) => new TopicClient(parts, plan)), this.#holder]
   }
 
   /** Resolves when the topics exist. */
   async start(pauseMsMax: number): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.create()))
     this.#isSending = true
-    this.#loops = this.#clients.map(async (client) => {
+    this.#loops = this.#clients.slice(0, -1).map(async (client) => {
       try {
         for (; this.#isSending; await client.link.pause(below(this.#parts.random, pauseMsMax)))
           await client.act()
@@ -40,6 +42,11 @@ export class RetentionLoad {
         this.#failure ??= error
       }
     })
+  }
+
+  /** Keeps a transaction open while the other clients continue. @returns whether its end was acknowledged */
+  hold(wait: () => Promise<void>): Promise<boolean> {
+    return this.#holder.transact(wait)
   }
 
   /** @throws the first error of a client */

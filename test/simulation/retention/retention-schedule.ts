@@ -74,7 +74,7 @@ export class RetentionSchedule {
     this.#faults.isOn = false
     this.#notes.log.info({}, 'FAULTS END')
     await this.#until(() => site.problem)
-    await this.#finish(this.#load.stop())
+    await this.#stopWithinTransaction()
     await this.#audit()
   }
 
@@ -86,6 +86,34 @@ export class RetentionSchedule {
       if (leading?.system?.broker?.store.log.minOffset) return site.upgrade()
       return `no log file expires: ${leading && (await site.cleanLog(leading))}`
     }, 1000)
+  }
+
+  /** Each replica must free the log file of an open transaction. Then one of them crashes or loses its disk, and leads. */
+  async #stopWithinTransaction(): Promise<void> {
+    const site = this.#site
+    let release: (() => void) | undefined
+    const isEnded = this.#load.hold(() => new Promise((resolve) => (release = resolve)))
+    await this.#until(() => (release ? undefined : 'I14: no transaction can begin'))
+    const end = site.leading?.system?.broker?.store.log.end ?? 0
+    await this.#until(async () => {
+      const held = site.machines.find(({ system }) => (system?.broker?.store.log.minOffset ?? 0) < end)
+      if (held) await site.cleanLog(held)
+      return held && `I33: an open transaction holds the log of ${held.address}`
+    }, 1000)
+    await this.#finish(this.#load.stop())
+    const machine = site.machines.find((each) => each !== site.leading) ?? site.leading
+    assert(machine)
+    const isReplaced = machine !== site.leading && below(this.#random, 2) === 0
+    if (isReplaced) site.replace(machine)
+    else machine.crash('kill')
+    await this.#until(async () => {
+      if (site.problem !== undefined || site.leading === machine) return site.problem
+      return `${machine.address} does not lead: ${await site.handTo(machine)}`
+    }, 1000)
+    release?.()
+    // a new slave fences the producers that have relied on the former one
+    const mayFail = isReplaced && site.plan.shape === 'pair'
+    assert((await this.#finish(isEnded)) || mayFail, 'I31: the idle transaction could not end')
   }
 
   /** The periodic passes of a broker are too rare for so short a run, so this requests more. */

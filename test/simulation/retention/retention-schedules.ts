@@ -12,7 +12,11 @@ export const retentionSchedules: ScheduleKind = {
   count: 120,
   expected: [
     ...['powerLoss', 'fault in a sort', 'fault in a compaction', 'migration in a single'],
-    ...SHAPES.flatMap((shape) => [`sort in a ${shape}`, `compaction in a ${shape}`]),
+    ...SHAPES.flatMap((shape) => [
+      `sort in a ${shape}`,
+      `compaction in a ${shape}`,
+      `decision in a ${shape}`,
+    ]),
     ...TOPIC_PLANS.flatMap(({ actions }) => Object.keys(actions)),
   ],
   rare: [

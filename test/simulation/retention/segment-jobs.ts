@@ -6,6 +6,7 @@ const FRAMES = {
   compaction: /\/compaction\//,
   copy: /\/replication\/segments\//,
   rewrite: /ReclaimStep\.rewrite/,
+  decision: /ReclaimStep\.decide/,
   sort: /ReclaimStep\.sort/,
 } as const
 

@@ -20,8 +20,10 @@ import { ID, type Readings, readTopic } from './topic-readings.ts'
 const { NONE } = ErrorCode
 const KEY_COUNT = 24
 const TIMER_MS_MAX = 8000
+const TRANSACTION_MS_MAX = 900_000
+const IDLE_MS_MAX = 5000
 
-/** A record of a system topic, without the body of a timer. A transaction has at least two. */
+/** A record of a system topic, without the body of a timer. */
 const SYSTEM_RECORD_BYTES = 200
 
 const SEND = {
@@ -42,7 +44,7 @@ export interface ClientParts extends LinkParts {
 
 /** The only client of a topic. It does one thing at a time, so its ledger knows what each reading must have. */
 export class TopicClient {
-  /** What its timers and transactions have added to system topics, which have the broker's retention. */
+  /** What its timers have added to system topics, which have the broker's retention. */
   systemBytes = 0
   readonly plan: TopicPlan
   readonly link: LeaderLink
@@ -55,7 +57,8 @@ export class TopicClient {
   readonly #actions: Readonly<Record<Action, () => Promise<boolean>>> = {
     produce: () => this.#produce(),
     idempotent: () => this.#sendBatch('', this.#newBatch()),
-    transact: () => this.#transact(),
+    transact: () => this.transact(() => this.link.pause(below(this.#parts.random, 1000))),
+    idle: () => this.transact(() => this.#idle()),
     send: () => this.#send(0),
     timer: () => this.#send(1000 + below(this.#parts.random, TIMER_MS_MAX)),
     trim: () => this.#trim(),
@@ -162,22 +165,29 @@ export class TopicClient {
     })
   }
 
-  async #transact(): Promise<boolean> {
+  /** Other producers continue behind the open transaction, also with transactions of their own. */
+  async #idle(): Promise<void> {
+    const { random } = this.#parts
+    for (let round = 0; round < 3; round++) {
+      await this.link.pause(below(random, IDLE_MS_MAX))
+      if (below(random, 2) === 0) await this.#sendBatch('', this.#newBatch())
+      else await this.transact(async () => undefined, `${this.plan.name}-other`)
+    }
+  }
+
+  /** Sends a batch, waits, and commits or aborts. @returns whether that end was acknowledged */
+  async transact(wait: () => Promise<void>, id = this.plan.name): Promise<boolean> {
     const { name } = this.plan
     const records = this.#newBatch()
     const mark = (state: Sent['state']): void => {
       for (const sent of records) sent.state = state
     }
     mark('uncommitted')
-    if (
-      !(await this.#as(name, (producer) => producer.add(name, [0]))) ||
-      !(await this.#sendBatch(name, records))
-    )
+    if (!(await this.#as(id, (producer) => producer.add(name, [0]))) || !(await this.#sendBatch(id, records)))
       return false
-    await this.link.pause(below(this.#parts.random, 1000))
+    await wait()
     const isCommit = below(this.#parts.random, 3) > 0
-    const isEnded = await this.#as(name, (producer) => producer.end(isCommit))
-    this.systemBytes += 2 * SYSTEM_RECORD_BYTES
+    const isEnded = await this.#as(id, (producer) => producer.end(isCommit))
     if (isCommit) mark(isEnded ? 'stored' : 'unknown')
     return isEnded
   }
@@ -193,6 +203,7 @@ export class TopicClient {
 
   async #newProducer(id: string): Promise<TestProducer> {
     const producer = new TestProducer(this.link.ask, id)
+    producer.timeoutMs = TRANSACTION_MS_MAX
     assert.equal(await producer.init(), NONE)
     this.#producers.set(id, producer)
     return producer

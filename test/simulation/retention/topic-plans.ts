@@ -2,7 +2,7 @@ export const TOMBSTONE_MS = 3000
 
 const DAY_MS = 86_400_000
 
-export type Action = 'produce' | 'idempotent' | 'transact' | 'send' | 'timer' | 'trim' | 'recreate'
+export type Action = 'produce' | 'idempotent' | 'transact' | 'idle' | 'send' | 'timer' | 'trim' | 'recreate'
 
 /** A topic with one queue: its policy, and what its client does. */
 export interface TopicPlan {
@@ -30,15 +30,19 @@ export const TOPIC_PLANS: readonly TopicPlan[] = [
   },
   { name: 'sized', ...forever, keptBytes: 30_000, valueBytesMax: 2000, actions: { produce: 4, send: 1 } },
   { name: 'trimmed', ...forever, valueBytesMax: 4000, actions: { idempotent: 5, transact: 2, trim: 1 } },
+  { name: 'idle', ...forever, valueBytesMax: 300, actions: { idle: 2, produce: 1 } },
   { name: 'recreated', ...forever, valueBytesMax: 4000, actions: { produce: 7, send: 1, recreate: 1 } },
   {
     name: 'table',
     ...forever,
     isCompacted: true,
     valueBytesMax: 1500,
-    actions: { idempotent: 3, transact: 2, send: 1 },
+    actions: { idempotent: 9, transact: 6, send: 3, idle: 1 },
   },
 ]
+
+/** Has only the transaction of `RetentionLoad.hold`. */
+export const HELD_PLAN: TopicPlan = { name: 'held', ...forever, valueBytesMax: 300, actions: {} }
 
 /** The settings of a topic, with Kafka's names. */
 export function configsOf(

@@ -23,6 +23,7 @@ const OTHERS: readonly TopicPlan[] = [
   { ...large, name: 'plain' },
   { ...large, name: 'short', keptMs: 3000 },
   { ...forever, name: 'sized', keptBytes: 30_000 },
+  { ...forever, name: 'idle', actions: { idle: 1, transact: 1, produce: 1 } },
   { ...forever, name: 'table', isCompacted: true, valueBytesMax: 3000 },
 ]
 
@@ -49,7 +50,7 @@ export class TieringLoad {
     const { tally } = stage
     const random = new RepeatingRandom(stage.random.u32())
     const left = [...OTHERS]
-    const drawn = (isBrief ? [6] : [2, 5]).flatMap((count) => left.splice(below(random, count), 1))
+    const drawn = (isBrief ? [7] : [2, 6]).flatMap((count) => left.splice(below(random, count), 1))
     const plans = folds ? ONE_CLASS : [{ ...forever, name: 'all' }, ...drawn]
     const parts = {
       host: site().access.host,
@@ -136,20 +137,21 @@ class RepeatingRandom extends SeededRandom {
 }
 
 async function readStore(
-  { store }: Broker,
+  { producers, store }: Broker,
   topic: string,
   start: number,
 ): Promise<{ records: Read[]; end: number }> {
   const { reader } = store
   const queue = store.queues.existing(topic, 0)
   const records: Read[] = []
+  if (queue) await producers.whenKnown(queue)
   for (
     let offset = start;
     queue && offset < queue.maxOffset;
     offset = Math.max(reader.nextBeginOffset, offset + 1)
   ) {
     const request = { queueOffset: offset, countMax: 1000, bytesMax: 1e9, filter: undefined }
-    while (reader.read(queue, request) === 'loading') await reader.load()
+    while (reader.read(queue, producers.withoutSkipped(queue, request)) === 'loading') await reader.load()
     const bytes = Buffer.alloc(reader.slices.bytes)
     reader.slices.copyTo(bytes, 0)
     for (const { body, properties, queueOffset } of decodeMessages(bytes))
