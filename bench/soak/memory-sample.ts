@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs'
-import { getHeapCodeStatistics, setFlagsFromString, writeHeapSnapshot } from 'node:v8'
+import { getHeapCodeStatistics, getHeapSpaceStatistics, setFlagsFromString, writeHeapSnapshot } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 /** What a process holds after a garbage collection. */
@@ -12,6 +12,15 @@ export interface MemorySample {
   readonly cpuS: number
   /** Disk space of its store, without the log. Undefined if it has none. */
   readonly storeBytes?: number
+}
+
+/** Node.js 24 has separate spaces for code and its metadata. Its statistics of code miss a part of their growth. */
+function codeBytes(): number {
+  const spaces = getHeapSpaceStatistics().filter(({ space_name }) => /code|trusted/.test(space_name))
+  if (spaces.some(({ space_name }) => space_name === 'trusted_space'))
+    return spaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0)
+  const code = getHeapCodeStatistics()
+  return code.code_and_metadata_size + code.bytecode_and_metadata_size
 }
 
 let collectGarbage: (() => void) | undefined
@@ -27,10 +36,9 @@ export function ownSample(snapshot?: string): MemorySample {
   collectGarbage()
   collectGarbage()
   const { arrayBuffers, heapUsed, rss } = process.memoryUsage()
-  const code = getHeapCodeStatistics()
   const { system, user } = process.cpuUsage()
   const sample = {
-    heapBytes: heapUsed - code.code_and_metadata_size - code.bytecode_and_metadata_size,
+    heapBytes: heapUsed - codeBytes(),
     bufferBytes: arrayBuffers,
     rssBytes: rss,
     openFiles: readdirSync('/proc/self/fd').length,
