@@ -25,6 +25,8 @@ describe('a single broker', () => {
     assert.ok(!existsSync(`${machine.dir}/ternmq/machine.json`))
     await machine.run('cluster upgrade --keeper broker-a --yes')
     await machine.operate('add-group extra --wait')
+    // the supervisor's log line can arrive after the response
+    await until(() => machine.startedGroups.length > 0)
     assert.deepEqual(machine.startedGroups, ['extra'])
     await backUp()
 
