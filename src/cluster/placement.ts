@@ -1,4 +1,4 @@
-import type { TopicRouteData } from '../protocol/body/topic-route-data.ts'
+import { orderedCountsOf, type TopicRouteData } from '../protocol/body/topic-route-data.ts'
 import { MASTER_ID } from '../protocol/model/master-id.ts'
 import { isWritable } from '../protocol/model/permission.ts'
 import { routedQueues } from '../protocol/model/queue-mapping.ts'
@@ -14,6 +14,7 @@ export interface PlacedGroup {
 interface PlacedQueues {
   readonly brokerName: string
   readonly readQueueNums: number
+  readonly writeQueueNums: number
   readonly perm: number
 }
 
@@ -21,12 +22,17 @@ interface PlacedQueues {
 export class Placement {
   readonly groups: readonly PlacedGroup[]
   readonly queues: readonly PlacedQueues[]
+  /** Numbers of writable queues of the groups that have no leader, or are down. */
+  readonly leaderless: ReadonlyMap<string, number>
   readonly #topic: string
   readonly #mappings: TopicRouteData['topicQueueMappingByBroker']
 
   constructor(topic: string, route: TopicRouteData) {
     this.groups = route.brokerDatas
     this.queues = route.queueDatas
+    this.leaderless = new Map(
+      orderedCountsOf(route).filter(([name]) => !this.#addressesOf(name)?.has(MASTER_ID)),
+    )
     this.#topic = topic
     this.#mappings = route.topicQueueMappingByBroker
   }

@@ -13,7 +13,9 @@ import { KV_FILE, KvConfig, makeDirectory, ORDER_TOPIC_CONFIG } from './kv-confi
 import { kvHandlers } from './kv-handlers.ts'
 import { NamesrvConfig, type NamesrvSettings } from './namesrv-config.ts'
 import { brokerHandlers, type SendToPeer } from './routes/broker-handlers.ts'
+import { hasAllTopics } from './routes/broker-table.ts'
 import { DirectRoutes } from './routes/direct-routes.ts'
+import { KeptFile } from './routes/kept-file.ts'
 import { routeHandlers } from './routes/route-handlers.ts'
 import { type BrokerAddress, RouteTable } from './routes/route-table.ts'
 import { type TopicPort, topicHandlers } from './routes/topic-handlers.ts'
@@ -43,7 +45,12 @@ export interface NameServerOptions {
   readonly startOnly?: readonly string[]
   /** Path of the file with settings that were changed at run time. Default: they are lost in a restart. */
   readonly settingsPath?: string
+  /** Path of the file with the queues of groups that are down. Default: they are lost in a restart. */
+  readonly keptPath?: string
 }
+
+/** Time for running brokers to register after a restart. Clients wait 3 s for a route. */
+const START_MS = 2500
 
 export const NAMESRV_SETTINGS_FILE = new StateFile<object>('namesrv/dynamic.json', {
   about: 'NameServer settings that were changed at run time',
@@ -62,6 +69,7 @@ export class NameServer {
   readonly #options: NameServerOptions
   readonly #config: NamesrvConfig
   readonly #routes: RouteTable
+  readonly #keptFile: KeptFile | undefined
   readonly #startedMs: number
   #scan: Timer | undefined
   #isSweeping = false
@@ -71,7 +79,7 @@ export class NameServer {
    * @throws MqError storeUnreadable if the KV configuration or the stored settings are invalid
    */
   constructor(options: NameServerOptions) {
-    const { host, kvConfigPath, settings, settingsPath, facts } = options
+    const { host, keptPath, kvConfigPath, settings, settingsPath, facts } = options
     this.#options = options
     this.#config = new NamesrvConfig(settings, { kvConfigPath, ...facts })
     if (settingsPath !== undefined) {
@@ -82,6 +90,8 @@ export class NameServer {
     KV_FILE.at(host.disk, kvConfigPath).mend(host)
     this.kv = new KvConfig(host.disk, kvConfigPath)
     this.#routes = new RouteTable(this.#config.values)
+    this.#keptFile = keptPath === undefined ? undefined : new KeptFile(host, keptPath, this.#routes)
+    this.#routes.onChange = () => this.#keptFile?.changed()
     this.#routes.onLeftovers = () => void this.#sweep()
     this.#startedMs = host.clock.monoMs()
     this.#scanLater()
@@ -106,7 +116,9 @@ export class NameServer {
       ...routeHandlers(
         {
           isReady: () => this.#isReady(),
-          routeOf: (topic) => routes.routeOf(topic),
+          isStarting: () => this.#isStarting(),
+          routes,
+          clock: host.clock,
           orderTopicConf: (topic) =>
             settings.orderMessageEnable ? kv.get(ORDER_TOPIC_CONFIG, topic) : undefined,
         },
@@ -135,6 +147,11 @@ export class NameServer {
     }
   }
 
+  /** See `KeptGroups.isIsolated`. */
+  get isIsolated(): boolean {
+    return this.#routes.kept.isIsolated(this.#options.host.clock.monoMs())
+  }
+
   /** Removes the brokers that registered over a closed connection (`Peer.id`). */
   connectionClosed(peerId: number): void {
     this.#logRemoved(this.#routes.connectionClosed(peerId), 'broker removed: its connection was closed')
@@ -144,7 +161,7 @@ export class NameServer {
   async stop(): Promise<void> {
     this.#scan?.cancel()
     this.#scan = undefined
-    await this.kv.settled()
+    await Promise.all([this.kv.settled(), this.#keptFile?.stop()])
   }
 
   #keep(content: object): void {
@@ -159,6 +176,14 @@ export class NameServer {
     if (this.#options.hasOwnBrokers) return true
     const upMs = this.#options.host.clock.monoMs() - this.#startedMs
     return !needWaitForService || upMs >= waitSecondsForService * 1000
+  }
+
+  #isStarting(): boolean {
+    const routes = this.#routes
+    if (this.#options.host.clock.monoMs() - this.#startedMs >= START_MS) return false
+    const restored = this.#keptFile?.restored ?? []
+    const hasRegistered = (name: string): boolean => [...routes.membersOf(name)].some(hasAllTopics)
+    return restored.length === 0 ? routes.kept.hasReturned : !restored.every(hasRegistered)
   }
 
   #scanLater(): void {

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { MqError } from '../base/errors.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { ISOLATED_FIELD } from '../protocol/frame/group-state.ts'
+import { EMPTY_BODY, type RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import { ServerList } from './server-list.ts'
 
 const unused = { invoke: () => assert.fail('unexpected request') }
@@ -36,4 +38,31 @@ it('ServerList fails when all servers have failed, and takes a late response', a
     throw new MqError('timeout', 'no response')
   })
   await assert.rejects(clock.advanceUntilSettled(servers.first(failing), 3000), { kind: 'timeout' })
+})
+
+it('ServerList asks the next server after an isolated one, which still responds if no other does', async () => {
+  const clock = new VirtualClock(0)
+  const silent = new Set<string>()
+  const invoke = async (address: string): Promise<RemotingCommand> => {
+    if (silent.has(address)) await new Promise(() => undefined)
+    const extFields = address === 'isolated' ? { [ISOLATED_FIELD]: 'true' } : {}
+    return {
+      code: 0,
+      language: 0,
+      version: 0,
+      opaque: 0,
+      flag: 1,
+      remark: address,
+      extFields,
+      body: EMPTY_BODY,
+    }
+  }
+  const servers = new ServerList(['isolated', 'good'], {
+    clock,
+    client: { invoke },
+    onSkipped: () => undefined,
+  })
+  assert.equal((await servers.invoke({ code: 105 })).remark, 'good')
+  silent.add('good')
+  assert.equal((await clock.advanceUntilSettled(servers.invoke({ code: 105 }), 1000)).remark, 'isolated')
 })

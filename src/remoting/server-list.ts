@@ -1,5 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/host.ts'
+import { ISOLATED_FIELD } from '../protocol/frame/group-state.ts'
 import type { CommandParts, RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { RemotingClient } from './remoting-client.ts'
@@ -39,11 +40,24 @@ export class ServerList {
     return this.addresses[this.#current] ?? ''
   }
 
+  /** Makes the next server the first one to ask. */
+  skip(): void {
+    this.#current = (this.#current + 1) % this.addresses.length
+  }
+
   /**
-   * Returns the first response, with any code, but a busy one only if no other comes. Several servers may get the request.
+   * Returns the first response, with any code, but a busy one only if no other comes. After the response of an
+   * isolated server, the next one is asked. Several servers may get the request.
    * @throws the last error when all servers have failed
    */
-  invoke(command: Omit<CommandParts, 'opaque'>): Promise<RemotingCommand> {
+  async invoke(command: Omit<CommandParts, 'opaque'>): Promise<RemotingCommand> {
+    const response = await this.#invoke(command)
+    if (response.extFields[ISOLATED_FIELD] === undefined || this.addresses.length === 1) return response
+    this.skip()
+    return this.#invoke(command)
+  }
+
+  #invoke(command: Omit<CommandParts, 'opaque'>): Promise<RemotingCommand> {
     let busy: RemotingCommand | undefined
     return this.first(async (address) => {
       const response = await this.#parts.client.invoke(address, command, REQUEST_TIMEOUT_MS)

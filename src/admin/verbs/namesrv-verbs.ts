@@ -111,12 +111,13 @@ const wipe = verb('namesrv', 'wipe-write', {
   effect: (input) => `All producers will stop sending to ${input.broker}.`,
   mqadmin: { name: 'wipeWritePerm', flags: { 'b,brokerName': 'broker' } },
   async run({ cluster }, { broker: brokerName }) {
-    await cluster.chosen({ broker: brokerName })
     const rows: Row[] = []
     for (const [namesrv, { extFields }] of await cluster.eachNamesrv(RequestCode.WIPE_WRITE_PERM_OF_BROKER, {
       brokerName,
     }))
       rows.push({ namesrv, topics: extFields.wipeTopicCount })
+    // a group that is down is not registered, but has topics
+    if (rows.every(({ topics }) => topics === '0')) await cluster.chosen({ broker: brokerName })
     return table(rows, undefined, `To undo: ternmq namesrv add-write ${brokerName}`)
   },
 })

@@ -3,10 +3,11 @@ import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicList } from '../../protocol/body/topic-list.ts'
+import { orderedCountsOf } from '../../protocol/body/topic-route-data.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { DELETED_COUNT, RequestCode, VISIBLE_ONLY } from '../../protocol/frame/request-code.ts'
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
-import { permissionText } from '../../protocol/model/permission.ts'
+import { Permission, permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicAt, topicsOf, visibleNamesAt } from '../cluster/broker-tables.ts'
@@ -342,10 +343,13 @@ const route = verb('topic', 'route', {
   positional: ['topic'],
   mqadmin: { name: 'topicRoute', flags: { 't,topic': 'topic', 'l,list': '' } },
   async run({ cluster }, { topic }) {
-    const { queueDatas, brokerDatas } = await cluster.client.admin.route(topic)
-    const brokers = new Map(brokerDatas.map((broker) => [broker.brokerName, broker]))
+    const data = await cluster.client.admin.route(topic)
+    const brokers = new Map(data.brokerDatas.map((broker) => [broker.brokerName, broker]))
+    const down = orderedCountsOf(data).flatMap(([brokerName, writeQueueNums]) =>
+      brokers.has(brokerName) ? [] : { brokerName, readQueueNums: 0, writeQueueNums, perm: Permission.WRITE },
+    )
     return table(
-      queueDatas.map(({ brokerName, readQueueNums, writeQueueNums, perm }) => ({
+      [...data.queueDatas, ...down].map(({ brokerName, readQueueNums, writeQueueNums, perm }) => ({
         broker: brokerName,
         cluster: brokers.get(brokerName)?.cluster,
         addresses: [...(brokers.get(brokerName)?.brokerAddrs ?? [])]

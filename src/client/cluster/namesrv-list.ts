@@ -39,6 +39,11 @@ export class NamesrvList {
     return this.#servers.current
   }
 
+  /** Sends further requests to the next server. */
+  skip(): void {
+    this.#servers.skip()
+  }
+
   /**
    * Returns the IP address of this machine, as used to connect to a NameServer.
    * @throws ClientError connectionLost when none can be reached

@@ -11,6 +11,7 @@ import {
   brokerNameOf,
   hasMaster,
   isSameRoute,
+  lacksMaster,
   type TopicRoute,
   templateRouteOf,
   topicRouteOf,
@@ -281,7 +282,12 @@ export class RouteCache {
 
   async #ask(topic: string, mayBeNew: boolean): Promise<TopicRoute> {
     const data = await this.#askNamesrv(topic)
-    if (data) return this.#take(topicRouteOf(topic, data))
+    if (data) {
+      const route = this.#take(topicRouteOf(topic, data))
+      // another NameServer may reach the master
+      if (lacksMaster(route)) this.#namesrv.skip()
+      return route
+    }
     const template = mayBeNew ? await this.#askNamesrv(SystemTopic.AUTO_CREATE) : undefined
     const known = this.#routes.get(topic)?.route
     // another request may have found the new topic

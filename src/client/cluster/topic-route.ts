@@ -1,4 +1,9 @@
-import type { QueueData, TopicRouteData } from '../../protocol/body/topic-route-data.ts'
+import {
+  ORDER_ENTRIES_MAX,
+  orderedCountsOf,
+  type QueueData,
+  type TopicRouteData,
+} from '../../protocol/body/topic-route-data.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { isLogicalQueue, routedQueues } from '../../protocol/model/queue-mapping.ts'
@@ -13,9 +18,6 @@ export const NEW_TOPIC_QUEUES = 4
 
 /** Most queues of a topic on all brokers together. Each one takes memory, and a server sets their number. */
 const ROUTE_QUEUES_MAX = 4 * TOPIC_QUEUES_MAX
-
-/** Most entries of `orderTopicConf`, which has one per broker. */
-const ORDER_ENTRIES_MAX = 16_384
 
 /** Queues of a topic. */
 export interface TopicRoute {
@@ -36,7 +38,8 @@ export interface TopicRoute {
 
 /**
  * Computes the queues of a topic from its route. Only brokers with a master accept messages. The
- * queues in `orderTopicConf` take precedence over the queue counts of the brokers.
+ * queues in `orderTopicConf` take precedence over the queue counts of the brokers. NameServers list
+ * them there while a group has no leader.
  * @throws ClientError badBody if there are too many queues
  */
 export function topicRouteOf(topic: string, data: TopicRouteData): TopicRoute {
@@ -52,7 +55,7 @@ export function topicRouteOf(topic: string, data: TopicRouteData): TopicRoute {
     topic,
     data,
     isTemplate: false,
-    writeQueues: orderedQueues(topic, data.orderTopicConf) ?? writeQueues(topic, data, brokers),
+    writeQueues: orderedQueues(topic, data) ?? writeQueues(topic, data, brokers),
     readQueues: physicalQueues(topic, data),
     leaders: [],
   }
@@ -91,9 +94,19 @@ export function hasMaster({ data }: TopicRoute): boolean {
   return data.brokerDatas.some(({ brokerAddrs }) => brokerAddrs.has(0))
 }
 
+/** Whether a broker of the topic, or one that keeps its queues while it is down, has no master now. */
+export function lacksMaster({ data }: TopicRoute): boolean {
+  const masterCount = data.brokerDatas.filter(({ brokerAddrs }) => brokerAddrs.has(0)).length
+  return masterCount < Math.max(data.brokerDatas.length, orderedCountsOf(data).length)
+}
+
 /** Error of a send that has found no master within its time limit. */
-export function noMaster(topic: string): ClientError {
-  return new ClientError('connectionLost', `no master with topic ${topic} is available`)
+export function noMaster(topic: string, brokerName?: string): ClientError {
+  const text =
+    brokerName === undefined
+      ? `no master with topic ${topic} is available`
+      : `the chosen queue of topic ${topic} is on ${brokerName}, which has no master`
+  return new ClientError('connectionLost', text)
 }
 
 function writeQueues(topic: string, data: TopicRouteData, brokers: readonly QueueData[]): MessageQueue[] {
@@ -108,16 +121,11 @@ function writeQueues(topic: string, data: TopicRouteData, brokers: readonly Queu
 }
 
 /** Parses the queues of an ordered topic, such as `broker-a:4;broker-b:2`. */
-function orderedQueues(topic: string, conf: string | undefined): MessageQueue[] | undefined {
-  if (conf === undefined || conf === '') return undefined
-  const parts = conf.split(';', ORDER_ENTRIES_MAX + 1)
-  if (parts.length > ORDER_ENTRIES_MAX)
+function orderedQueues(topic: string, data: TopicRouteData): MessageQueue[] | undefined {
+  if (!data.orderTopicConf) return undefined
+  if (data.orderTopicConf.split(';', ORDER_ENTRIES_MAX + 1).length > ORDER_ENTRIES_MAX)
     throw new ClientError('badBody', `the order of topic ${topic} has more than ${ORDER_ENTRIES_MAX} entries`)
-  const counts = parts.flatMap((part): QueueCount[] => {
-    const [brokerName = '', count = ''] = part.split(':', 2)
-    return brokerName === '' ? [] : [[brokerName, /^\d{1,6}$/.test(count) ? Number(count) : 0]]
-  })
-  return queuesOf(topic, counts)
+  return queuesOf(topic, orderedCountsOf(data))
 }
 
 type QueueCount = readonly [brokerName: string, count: number]

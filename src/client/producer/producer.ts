@@ -284,7 +284,7 @@ export class Producer {
   }
 
   /**
-   * Returns the writable queues of a topic, sorted by broker and queue id.
+   * Returns the writable queues of a topic, sorted by broker and queue id. Those of a group without a leader stay in it.
    * @throws ClientError topicNotExist, connectionLost
    */
   async queues(topic: string, options?: AbortOptions): Promise<readonly MessageQueue[]> {
@@ -293,6 +293,15 @@ export class Producer {
     // without a master there are no queues, although the topic has some
     const route = await abortable(this.#instance.routes.loadWithMaster(topic, this.#timeoutMs), signal)
     return route.writeQueues
+  }
+
+  /**
+   * Whether the broker of one of `queues` has a master.
+   * @internal
+   */
+  hasMaster(queue: MessageQueue): boolean {
+    const { routes } = this.#instance
+    return routes.masterOf(routes.brokerNameOf(queue)) !== undefined
   }
 
   /** Number of sends that are in flight or waiting. */

@@ -58,8 +58,9 @@ export class PublishRoute {
 
   /** Whether a broker of the topic is without a master now. */
   isWithoutMaster(brokerName: string): boolean {
-    const broker = this.route.data.brokerDatas.find((data) => data.brokerName === brokerName)
-    return broker !== undefined && !broker.brokerAddrs.has(0)
+    const { data, writeQueues } = this.route
+    const broker = data.brokerDatas.find((each) => each.brokerName === brokerName)
+    return broker ? !broker.brokerAddrs.has(0) : writeQueues.some((queue) => queue.brokerName === brokerName)
   }
 
   /** Whether this is a broker of a static topic that takes no messages. Its queues stay in the route. */

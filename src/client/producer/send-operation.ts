@@ -9,7 +9,6 @@ import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { ClientError, clientErrorOf, refusalOf } from '../client-error.ts'
 import type { RouteCache } from '../cluster/route-cache.ts'
-import { noMaster } from '../cluster/topic-route.ts'
 import type { PreparedMessage } from '../message/prepared-message.ts'
 import { retryOnOtherBroker, type SendResult, type SendStatus, sendStatusOf } from '../message/send-result.ts'
 import type { PublishRoute, SendTarget } from './publish-route.ts'
@@ -48,14 +47,14 @@ export interface SendPort {
   /** Returns the queues of a topic if they are known and sends to it need not wait. */
   view(topic: string): PublishRoute | undefined
   /**
-   * Returns undefined while the broker has no master.
+   * Returns the error for the end of the time limit while the broker has no master.
    * @throws ClientError topicNotExist when there is no queue
    */
   target(
     view: PublishRoute,
     selector: SendSelector | undefined,
     avoided: string | undefined,
-  ): SendTarget | undefined
+  ): SendTarget | ClientError
   /** Writes the request to the output, which is flushed at the end of the turn. */
   write(
     connection: RemotingConnection,
@@ -138,15 +137,15 @@ abstract class Operation<Value> implements GateEntry {
       )
       return
     }
-    let target: SendTarget | undefined
+    let target: SendTarget | ClientError
     try {
       target = this.port.target(view, this.request.selector, avoided)
     } catch (error) {
       this.fail(error)
       return
     }
-    if (!target) {
-      this.awaitMaster(noMaster(this.message.topic))
+    if (target instanceof ClientError) {
+      this.awaitMaster(target)
       return
     }
     this.target = target
@@ -329,6 +328,8 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
 
 /** A send without a response. */
 export class OnewayOperation extends Operation<void> {
+  #attempts = 0
+
   protected write(connection: RemotingConnection): void {
     const number = { opaque: connection.takeOpaque(), isOneway: true }
     this.port.write(connection, this.target as SendTarget, this.message, number)
@@ -339,7 +340,11 @@ export class OnewayOperation extends Operation<void> {
   }
 
   protected lost(error: ClientError): void {
-    this.port.routes.refreshAfterError(this.message.topic)
-    this.awaitMaster(error, this.target)
+    const { clock, retries, routes } = this.port
+    if (this.target) this.port.noteLatency(this.target, LOST_LATENCY_MS)
+    routes.refreshAfterError(this.message.topic)
+    const hasAnother = this.request.selector === undefined && ++this.#attempts <= retries
+    if (hasAnother && clock.monoMs() < this.deadlineMs) this.attempt(this.target?.brokerName)
+    else this.awaitMaster(error, this.target)
   }
 }

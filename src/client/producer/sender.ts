@@ -4,7 +4,7 @@ import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { ClientError } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
 import type { RouteCache } from '../cluster/route-cache.ts'
-import { hasMaster, type TopicRoute } from '../cluster/topic-route.ts'
+import { hasMaster, noMaster, type TopicRoute } from '../cluster/topic-route.ts'
 import type { PreparedMessage } from '../message/prepared-message.ts'
 import type { SendResult } from '../message/send-result.ts'
 import { LatencyFaults } from './latency-faults.ts'
@@ -115,17 +115,19 @@ export class Sender implements SendPort {
     view: PublishRoute,
     selector: SendSelector | undefined,
     avoided: string | undefined,
-  ): SendTarget | undefined {
-    // before the selector is called: it would get no queues
-    if (!hasMaster(view.route)) return undefined
+  ): SendTarget | ClientError {
     const { topic, writeQueues } = view.route
+    // before the selector is called: it would get no queues
+    if (!hasMaster(view.route)) return noMaster(topic)
     const queue = selector?.(writeQueues)
     const target = queue ? view.targetOf(queue) : view.next(avoided, this.#faults, this.clock.monoMs())
     if (target) return target
-    if (queue && view.isWithoutMaster(this.routes.brokerNameOf(queue))) return undefined
+    const chosen = queue && this.routes.brokerNameOf(queue)
+    if (chosen !== undefined && view.isWithoutMaster(chosen)) return noMaster(topic, chosen)
+    if (!queue && view.route.leaders.length === 0 && writeQueues.length > 0) return noMaster(topic)
     // a broker that has just started is not in the route yet
     this.routes.refreshAfterError(topic)
-    const names = queue ? [this.routes.brokerNameOf(queue)] : view.route.leaders
+    const names = queue ? [chosen] : view.route.leaders
     const readOnly = names.find((name) => name !== undefined && view.isReadOnly(name))
     if (readOnly !== undefined)
       throw new ClientError('topicNotExist', `topic ${topic} has no writable queue on ${readOnly}`)

@@ -96,7 +96,10 @@ export class SequencedProducer {
     options: SendOptions,
   ): Promise<MessageQueue> {
     const queues = await this.#producer.queues(message.topic, options)
-    return select?.(queues, message) ?? (queues[this.#sentCount++ % queues.length] as MessageQueue)
+    if (select) return select(queues, message)
+    const open = queues.filter((queue) => this.#producer.hasMaster(queue))
+    const turns = open.length > 0 ? open : queues
+    return turns[this.#sentCount++ % turns.length] as MessageQueue
   }
 
   #sequenceOf({ brokerName, queueId, topic }: MessageQueue): QueueSequence {

@@ -38,6 +38,7 @@ it('BrokerRegistration soon detects that another broker of its name has register
   // as with RocketMQ's NameServers, the last broker to register gets the name
   let holder: string | undefined
   const client = {
+    connected: () => undefined,
     invoke: async (address: string, { code }: { readonly code: number }) => {
       if (address === OTHER) return response(3)
       if (code === RequestCode.REGISTER_BROKER) holder = OTHER
@@ -63,7 +64,7 @@ it('BrokerRegistration names the missing setting if a NameServer requires a sign
   const test = BrokerFixture.open()
   t.after(() => test.close())
   const warn = t.mock.method(test.broker.host.log, 'warn')
-  const client = { invoke: async () => response(16) }
+  const client = { connected: () => undefined, invoke: async () => response(16) }
   const claim = new NameClaim(test.broker, client)
   const settings = {
     namesrvAddrs: [NAMESRV],
@@ -86,6 +87,7 @@ it('BrokerRegistration registers again when a broker that had taken its entry is
   let holder: string | undefined
   let registrations = 0
   const client = {
+    connected: () => undefined,
     invoke: async (
       _address: string,
       { code, extFields }: { code: number; extFields?: Record<string, string> },
@@ -120,6 +122,7 @@ async function slaveRegistrations(t: TestContext, hasMaster: boolean, silent?: s
   t.after(() => test.close())
   const counts: number[] = []
   const client = {
+    connected: () => undefined,
     invoke: async (address: string, command: { readonly code: number; readonly body?: Buffer }) => {
       if (address === silent) {
         await new Promise<void>((resolve) => test.clock.after(3000, resolve))

@@ -5,12 +5,14 @@ import type { RegistrationState } from '../../broker/admin/registration-state.ts
 import type { Broker } from '../../broker/broker.ts'
 import { encodeRegisterBrokerBody } from '../../protocol/body/register-broker-body.ts'
 import { bodyCrc } from '../../protocol/bytes/crc32.ts'
+import { LISTING_FIELD } from '../../protocol/frame/broker-listing.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { type DataVersion, encodeDataVersion } from '../../protocol/model/data-version.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-config.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import { GroupHeartbeat } from './group-heartbeat.ts'
 import { GroupName } from './group-name.ts'
 import type { NameClaim } from './name-claim.ts'
 import { rejectionOf } from './rejection.ts'
@@ -90,6 +92,7 @@ export class BrokerRegistration {
    */
   readonly #stalls: StallWatch
   #timer: Timer | undefined
+  readonly #heartbeat: GroupHeartbeat
   #isStopped = false
   /** By NameServer. */
   readonly #uploads = new Map<string, TopicUpload>()
@@ -115,7 +118,7 @@ export class BrokerRegistration {
   constructor(
     broker: Broker,
     parts: {
-      readonly client: Pick<RemotingClient, 'invoke'>
+      readonly client: Pick<RemotingClient, 'invoke' | 'connected'>
       readonly claim: NameClaim
       readonly settings: RegistrationSettings
     },
@@ -125,6 +128,12 @@ export class BrokerRegistration {
     this.#claim = parts.claim
     this.#settings = parts.settings
     this.#groupName = new GroupName(broker)
+    this.#heartbeat = new GroupHeartbeat(broker, {
+      client: parts.client,
+      isRaftMember: parts.settings.group !== undefined,
+      wasRegistered: () => parts.settings.history.wasAccepted,
+      identity: () => this.#identity(),
+    })
     this.#stalls = new StallWatch(broker.host.clock, () => void this.#registerAll())
     for (const address of parts.settings.namesrvAddrs) this.#add(address)
     if (broker.role.isSlave || parts.settings.isWaiting) return
@@ -140,6 +149,7 @@ export class BrokerRegistration {
     this.#broker.registrations = () => this.#states()
     this.#stalls.start()
     this.#groupName.report()
+    this.#heartbeat.start()
     return this.#registerAll()
   }
 
@@ -149,7 +159,7 @@ export class BrokerRegistration {
     for (const [address, upload] of this.#uploads) {
       if (wanted.delete(address)) continue
       upload.reset()
-      for (const table of [this.#uploads, this.#unreachable]) table.delete(address)
+      for (const table of [this.#uploads, this.#unreachable, this.#heartbeat.namesrvs]) table.delete(address)
       this.#claim.forget(address)
     }
     for (const address of wanted) this.#add(address)
@@ -260,6 +270,7 @@ export class BrokerRegistration {
   pause(): void {
     this.#isStopped = true
     this.#timer?.cancel()
+    this.#heartbeat.stop()
     this.#stalls.stop()
     for (const upload of this.#uploads.values()) upload.reset()
   }
@@ -418,6 +429,7 @@ export class BrokerRegistration {
       ...(group?.groupId ? { raftGroup: group.groupId } : {}),
       ...(this.#lacksMessages && { lacksMessages: 'true' }),
       ...(deleted.length > 0 && { deletedTopics: deleted.join(' ') }),
+      ...this.#heartbeat.fields,
       haServerAddr: this.#settings.haServerAddr,
       enableActingMaster: 'false',
       compressed: 'false',
@@ -431,6 +443,8 @@ export class BrokerRegistration {
     if (response.code === ResponseCode.SUCCESS) {
       this.#claim.registered(address)
       this.#accepting.add(address)
+      // RocketMQ's NameServers send no listing
+      if (response.extFields[LISTING_FIELD] !== undefined) this.#heartbeat.namesrvs.add(address)
       this.#withdrawn.delete(address)
       const { haServerAddr, masterAddr } = response.extFields
       if (masterAddr && haServerAddr) this.#master = { address: masterAddr, haServerAddr }

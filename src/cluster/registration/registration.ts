@@ -15,7 +15,7 @@ export class Registration {
   /** Called before the broker registers, once for each of its roles. */
   onAnnounce: () => void = () => undefined
   readonly #broker: Broker
-  readonly #client: Pick<RemotingClient, 'invoke'>
+  readonly #client: Pick<RemotingClient, 'invoke' | 'connected'>
   readonly #settings: RegistrationSettings | undefined
   readonly #clearance: Clearance
   #isWaiting = false
@@ -25,7 +25,7 @@ export class Registration {
   /** @param settings undefined if the broker registers nowhere */
   constructor(
     broker: Broker,
-    client: Pick<RemotingClient, 'invoke'>,
+    client: Pick<RemotingClient, 'invoke' | 'connected'>,
     settings: RegistrationSettings | undefined,
     clearance: Clearance,
   ) {

@@ -28,6 +28,8 @@ class StrictNamesrv {
   #version: DataVersion | undefined
   #address = ''
 
+  readonly connected = (): undefined => undefined
+
   restart(): void {
     this.topics.clear()
     this.#version = undefined

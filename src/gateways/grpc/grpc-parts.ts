@@ -33,6 +33,8 @@ export interface BrokerRoute {
   readonly messageType: string
 }
 
+export type WrittenQueues = Pick<BrokerRoute, 'brokerName' | 'perm' | 'writeQueueNums'>
+
 export type { ForwardedCall }
 
 /** The brokers of the cluster, as gRPC clients use them. */
@@ -44,6 +46,8 @@ export interface GrpcCluster {
    * @throws MqError if that is not known at present
    */
   routeOf(topic: string): Promise<readonly BrokerRoute[]>
+  /** Returns the groups that the last `routeOf` has left out because they have no leader, or do not respond. */
+  unavailableOf(topic: string): readonly WrittenQueues[]
   /**
    * Passes a call to `GrpcGateway.handleForwarded` of another broker of a topic. Calls keep their order.
    * @returns its response as protobuf

@@ -9,6 +9,7 @@ import { RemotingServer } from '../../remoting/remoting-server.ts'
 import type { Guard, RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
+import { IsolatedNamesrv } from './isolated-namesrv.ts'
 
 /** A NameServer has no messages. */
 const topicOfRecord = (): undefined => undefined
@@ -29,6 +30,7 @@ export class NamesrvGateway {
   readonly nameServer: NameServer
   readonly #dispatcher: RequestDispatcher
   readonly #server: RemotingServer
+  readonly #isolated: IsolatedNamesrv
 
   constructor(nameServer: NameServer, parts: Parts) {
     const { guard, host, turn, budget, clusterName } = parts
@@ -47,12 +49,22 @@ export class NamesrvGateway {
         (request) => dispatcher.senders.listed(request)?.hasTopic,
       ),
     )
+    this.#isolated = new IsolatedNamesrv(
+      clock,
+      () => nameServer.isIsolated,
+      () => this.#server.connections.values(),
+    )
     this.#server = new RemotingServer({
       clock,
       net,
       log,
       turn,
-      dispatcher,
+      dispatcher: {
+        dispatch: (connection, header, bodyAt, bodyEnd) => {
+          this.#isolated.note(connection, header)
+          dispatcher.dispatch(connection, header, bodyAt, bodyEnd)
+        },
+      },
       budget,
       onClosed: ({ id }) => nameServer.connectionClosed(id),
     })
@@ -82,6 +94,7 @@ export class NamesrvGateway {
 
   async close(): Promise<void> {
     await this.#server.close()
+    this.#isolated.stop()
     await this.nameServer.stop()
   }
 }

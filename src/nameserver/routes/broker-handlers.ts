@@ -5,6 +5,7 @@ import type { Clock, Logger } from '../../base/host.ts'
 import { encodeBrokerMemberGroup, encodeClusterInfo } from '../../protocol/body/cluster-info.ts'
 import { encodeKvTable } from '../../protocol/body/kv-table.ts'
 import { decodeRegisterBrokerBody, type RegistrationForm } from '../../protocol/body/register-broker-body.ts'
+import { groupStateOf } from '../../protocol/frame/group-state.ts'
 import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
@@ -16,6 +17,7 @@ import { directAddressOf } from './direct-address.ts'
 import type { DirectRoutes } from './direct-routes.ts'
 import { admitToGroup } from './group-admission.ts'
 import type { RegisteredBroker, RegisterOutcome } from './registered-broker.ts'
+import { isolationFields } from './route-handlers.ts'
 import type { BrokerAddress, RouteTable } from './route-table.ts'
 import {
   decodeInSlices,
@@ -97,7 +99,7 @@ export function brokerHandlers(port: BrokerPort): HandlerFamily {
       return {}
     },
     [RequestCode.BROKER_HEARTBEAT]: (request) => {
-      routes.heartbeat(brokerAddressOf(request), port.clock.monoMs())
+      routes.heartbeat(brokerAddressOf(request), port.clock.monoMs(), groupStateOf(request))
       return {}
     },
     [RequestCode.QUERY_DATA_VERSION]: (request) => {
@@ -114,7 +116,8 @@ export function brokerHandlers(port: BrokerPort): HandlerFamily {
         ([name, broker]) => [name, direct.shown(request, broker)] as const,
       )
       const body = encodeClusterInfo({ ...info, brokerAddrTable: new Map(shown) })
-      return direct.withListing(request, info.brokerAddrTable.keys(), { body })
+      const extFields = isolationFields(routes.kept.isIsolated(port.clock.monoMs()))
+      return direct.withListing(request, info.brokerAddrTable.keys(), { body, ...extFields })
     },
     [RequestCode.GET_BROKER_MEMBER_GROUP]: (request) => {
       const group = routes.memberGroup(request.text('clusterName'), request.text('brokerName'))
@@ -281,6 +284,7 @@ function registrationOf(request: Request, topics: TopicConfigTable): RegisteredB
     direct: directAddressOf(request),
     startId: request.optionalText('startId'),
     raftGroup: request.optionalText('raftGroup'),
+    state: groupStateOf(request),
     formerHolder: request.optionalText('formerHolder'),
     lacksMessages: request.optionalText('lacksMessages') === 'true',
     deletedTopics: request.optionalText('deletedTopics')?.split(' '),

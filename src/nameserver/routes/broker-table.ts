@@ -41,6 +41,13 @@ export interface BrokerMember {
   readonly timeoutMs: number
   /** Monotonic time of the last heartbeat or registration. */
   seenMs: number
+  /** When it last stated that it has a leader, or first stated anything. Only Raft members do. */
+  ledMs?: number | undefined
+}
+
+/** Whether this is a master whose topics are complete. A negative counter marks a part of them. */
+export function hasAllTopics({ brokerId, dataVersion }: BrokerMember): boolean {
+  return brokerId === MASTER_ID && dataVersion.counter >= 0
 }
 
 /** A broker name and the processes that belong to it. */
@@ -50,6 +57,8 @@ export class Broker {
   zoneName: string | undefined
   /** Whether the slave with the lowest id replaces a missing master. */
   enableActingMaster = false
+  /** Whether a slave outside of a Raft group has registered. */
+  hasSlaves = false
   /** By broker id. */
   readonly members = new Map<number, BrokerMember>()
 

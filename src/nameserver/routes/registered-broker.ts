@@ -1,3 +1,4 @@
+import type { GroupState } from '../../protocol/frame/group-state.ts'
 import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-config.ts'
 import type { DirectAddress } from './direct-address.ts'
 import { checkAddress, checkName } from './name-limits.ts'
@@ -16,6 +17,8 @@ export interface RegisteredBroker {
   readonly startId?: string | undefined
   /** Id of its Raft group. Only TernMQ 0.12.0 and newer state it. */
   readonly raftGroup?: string | undefined
+  /** Undefined if its queues leave the routes with its master. */
+  readonly state?: GroupState | undefined
   readonly zoneName: string | undefined
   /** Undefined for brokers before 5.0, which do not support acting masters. */
   readonly enableActingMaster: boolean | undefined

@@ -1,22 +1,37 @@
 import { asQuery, type Declarations } from '../../auth/requests/declaration.ts'
 import { toSeeRoute } from '../../auth/requests/rights.ts'
+import type { Clock } from '../../base/host.ts'
+import type { Peer } from '../../base/peer.ts'
 import {
+  type BrokerData,
   encodeTopicRouteData,
   type JsonDialect,
   type TopicRouteData,
 } from '../../protocol/body/topic-route-data.ts'
+import { ENDS_FIELD, FROM_BROKER_FIELD } from '../../protocol/frame/broker-listing.ts'
 import { ClientVersion } from '../../protocol/frame/client-version.ts'
-import type { HandlerFamily, Request } from '../../protocol/frame/request.ts'
+import { ISOLATED_FIELD } from '../../protocol/frame/group-state.ts'
+import { Language } from '../../protocol/frame/language.ts'
+import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { groupOfTopic, isRetryTopic, isSystemTopic } from '../../protocol/model/names.ts'
 import type { DirectRoutes } from './direct-routes.ts'
+import { KeptRoute, NO_ADDRESS } from './kept-route.ts'
+import type { RouteTable } from './route-table.ts'
 import { routeInZone } from './zone-route.ts'
+
+const WAIT_STEP_MS = 50
 
 /** Parts that the route request uses. */
 export interface RoutePort {
+  readonly routes: RouteTable
+  readonly clock: Clock
   /** Whether brokers have had enough time to register after the start. */
   isReady(): boolean
-  routeOf(topic: string): TopicRouteData | undefined
+  /** Whether routes may still lack groups after a restart. Requests wait meanwhile. */
+  isStarting(): boolean
   /** `broker:queues;...` of an ordered topic; undefined for other topics. */
   orderTopicConf(topic: string): string | undefined
 }
@@ -26,38 +41,77 @@ export const routeRequests = {
 } satisfies Declarations
 
 /** Handler that returns the route of a topic. Every client sends this request. */
-export function routeHandlers(routes: RoutePort, direct: DirectRoutes): HandlerFamily {
+export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFamily {
+  const { clock, routes } = port
+  /** Connections of consumers, which ask for their retry topics. */
+  const consumers = new WeakSet<Peer>()
+  const routeFor = (request: Request, topic: string): TopicRouteData | undefined => {
+    const route = routes.routeOf(topic)
+    if (!route) return undefined
+    const zoneName = request.optionalText('__ZONE_NAME')?.trim()
+    if (zoneName && request.boolean('__ZONE_MODE')) return routeInZone(route, zoneName)
+    if (route.topicQueueMappingByBroker !== undefined || !hasKeys(topic)) return route
+    const kept = new KeptRoute(route, routes.keptQueuesOf(topic), routes.kept)
+    if (readsListedRoutes(request)) return kept.listed()
+    const shown = kept.withMasters(clock.monoMs())
+    // a consumer asks any master of the route for its group's members, and waits 20 s after a failure
+    const isJavaConsumer = request.language === Language.JAVA && consumers.has(request.peer)
+    const isDead = ({ brokerAddrs }: BrokerData): boolean => brokerAddrs.get(MASTER_ID) === NO_ADDRESS
+    return isJavaConsumer && shown.brokerDatas.some(isDead) ? kept.listed() : shown
+  }
+  const respond = (request: Request): Response => {
+    const topic = request.text('topic')
+    if (isRetryTopic(topic)) consumers.add(request.peer)
+    const route = routeFor(request, topic)
+    const isolation = isolationFields(routes.kept.isIsolated(clock.monoMs()))
+    if (!route) {
+      // RocketMQ's text, which its tools and the tests of its users search for.
+      const remark = `No topic route info in name server for the topic: ${topic}`
+      return { code: ResponseCode.TOPIC_NOT_EXIST, remark, ...isolation }
+    }
+    const orderTopicConf = port.orderTopicConf(topic)
+    const brokerDatas = route.brokerDatas.map((broker) => direct.shown(request, broker))
+    const whole = { ...route, brokerDatas, ...(orderTopicConf !== undefined && { orderTopicConf }) }
+    return direct.withListing(
+      request,
+      brokerDatas.map(({ brokerName }) => brokerName),
+      { body: encodeTopicRouteData(whole, dialectOf(request)), ...isolation },
+    )
+  }
+  // the Go client asks the next NameServer only if it gets no response
+  const mustWait = (request: Request): boolean =>
+    (port.isStarting() && !request.boolean(FROM_BROKER_FIELD)) ||
+    (request.language === Language.GO && routes.kept.isIsolated(clock.monoMs()))
+  const respondLater = async (request: Request): Promise<Response> => {
+    const { peer } = request
+    while (mustWait(request) && !('isClosed' in peer && peer.isClosed))
+      await new Promise<void>((resolve) => clock.after(WAIT_STEP_MS, resolve))
+    return respond(request)
+  }
   return {
     [RequestCode.GET_ROUTEINFO_BY_TOPIC]: (request) => {
-      const topic = request.text('topic')
-      if (!routes.isReady()) return { code: ResponseCode.SYSTEM_ERROR, remark: 'name server not ready' }
-      const route = routes.routeOf(topic)
-      if (!route) {
-        // RocketMQ's text, which its tools and the tests of its users search for.
-        const remark = `No topic route info in name server for the topic: ${topic}`
-        return { code: ResponseCode.TOPIC_NOT_EXIST, remark }
-      }
-      const orderTopicConf = routes.orderTopicConf(topic)
-      const whole = orderTopicConf === undefined ? route : { ...route, orderTopicConf }
-      const inZone = inZoneOf(request, whole)
-      const brokerDatas = inZone.brokerDatas.map((broker) => direct.shown(request, broker))
-      const body = encodeTopicRouteData({ ...inZone, brokerDatas }, dialectOf(request))
-      return direct.withListing(
-        request,
-        brokerDatas.map(({ brokerName }) => brokerName),
-        { body },
-      )
+      if (!port.isReady()) return { code: ResponseCode.SYSTEM_ERROR, remark: 'name server not ready' }
+      return mustWait(request) ? respondLater(request) : respond(request)
     },
   }
+}
+
+/** Whether a route request is from TernMQ's client, tools or brokers. They get only true addresses. */
+export function readsListedRoutes(request: Pick<Request, 'optionalText'>): boolean {
+  return (request.optionalText('acceptStandardJsonOnly') ?? request.optionalText(ENDS_FIELD)) !== undefined
+}
+
+/** Whether producers may choose the queues of a topic by keys. */
+export function hasKeys(topic: string): boolean {
+  return !isSystemTopic(topic) && groupOfTopic(topic) === undefined
+}
+
+export function isolationFields(isIsolated: boolean): Pick<Response, 'extFields'> {
+  return isIsolated ? { extFields: { [ISOLATED_FIELD]: 'true' } } : {}
 }
 
 /** Java clients read strict JSON since 4.9.4. No release of the Go client does. */
 function dialectOf(request: Request): JsonDialect {
   const isStrict = request.version >= ClientVersion.V4_9_4 || request.boolean('acceptStandardJsonOnly')
   return isStrict ? 'strict' : 'bare'
-}
-
-function inZoneOf(request: Request, route: TopicRouteData): TopicRouteData {
-  const zoneName = request.optionalText('__ZONE_NAME')?.trim()
-  return zoneName && request.boolean('__ZONE_MODE') ? routeInZone(route, zoneName) : route
 }

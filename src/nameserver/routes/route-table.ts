@@ -3,6 +3,7 @@ import { copiedString } from '../../base/own-memory.ts'
 import type { BrokerMemberGroup, ClusterInfo } from '../../protocol/body/cluster-info.ts'
 import type { TopicList } from '../../protocol/body/topic-list.ts'
 import type { BrokerData, QueueData, TopicRouteData } from '../../protocol/body/topic-route-data.ts'
+import type { GroupState } from '../../protocol/frame/group-state.ts'
 import { TopicSysFlag } from '../../protocol/message/sys-flag.ts'
 import { type DataVersion, isSameVersion } from '../../protocol/model/data-version.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
@@ -15,7 +16,9 @@ import {
   type BrokerLimits,
   type BrokerMember,
   BrokerTable,
+  hasAllTopics,
 } from './broker-table.ts'
+import { type KeptGroup, KeptGroups } from './kept-groups.ts'
 import { RefusedBrokers } from './refused-brokers.ts'
 import { checkRegistration, type RegisteredBroker, type RegisterOutcome } from './registered-broker.ts'
 import { TOPIC_LIMITS, type TopicLimits, type TopicNames, TopicRoutes } from './topic-routes.ts'
@@ -58,8 +61,11 @@ const MEMBER_GROUP_TOPIC_PREFIX = 'rmq_sys_SYNC_BROKER_MEMBER_'
  * monotonic clock.
  */
 export class RouteTable {
-  /** Called when `sweep` has work. */
+  /** Called when `sweep` may have work. */
   onLeftovers: () => void = () => undefined
+  /** Called when `allQueues` or the kept groups change. */
+  onChange: () => void = () => undefined
+  readonly kept: KeptGroups
   readonly #rules: RouteRules
   readonly #brokers: BrokerTable
   readonly #topics: TopicRoutes
@@ -70,6 +76,12 @@ export class RouteTable {
     this.#rules = rules
     this.#brokers = new BrokerTable(limits)
     this.#topics = new TopicRoutes(limits)
+    this.kept = new KeptGroups(this.#brokers, this.#topics)
+    this.#topics.onChange = () => this.kept.all.size > 0 && this.onChange()
+    this.kept.onChange = () => {
+      this.onChange()
+      this.onLeftovers()
+    }
   }
 
   /**
@@ -97,7 +109,7 @@ export class RouteTable {
     if (hasOtherId) broker?.members.delete(former.brokerId)
     if (brokerId === MASTER_ID)
       for (const topic of registration.deletedTopics ?? []) this.#topics.deleteOf(topic, [brokerName])
-    return this.#accept(registration, nowMs)
+    return this.#accept(registration, nowMs, former)
   }
 
   /**
@@ -161,9 +173,11 @@ export class RouteTable {
    * Records a heartbeat. It has no effect for an unknown broker.
    * @returns whether the broker is known
    */
-  heartbeat({ brokerName, address }: BrokerAddress, nowMs: number): boolean {
-    const member = this.#brokers.get(brokerName)?.memberAt(address)
+  heartbeat({ brokerName, address }: BrokerAddress, nowMs: number, state?: GroupState): boolean {
+    const broker = this.#brokers.get(brokerName)
+    const member = broker?.memberAt(address)
     if (member) member.seenMs = nowMs
+    if (broker && member && state) this.kept.note(broker, member, state, false)
     return member !== undefined
   }
 
@@ -214,6 +228,23 @@ export class RouteTable {
       filterServerTable: new Map(),
       ...(topicQueueMappingByBroker === undefined ? {} : { topicQueueMappingByBroker }),
     }
+  }
+
+  /** See `TopicRoutes.keptOf`. */
+  keptQueuesOf(topic: string): QueueData[] {
+    return this.#topics.keptOf(topic)
+  }
+
+  /** See `TopicRoutes.all`. */
+  allQueues(): Iterable<[topic: string, queues: QueueData[]]> {
+    return this.#topics.all()
+  }
+
+  /** Adds a group that is down. */
+  restore(name: string, group: KeptGroup, topics: Iterable<readonly [string, QueueData]>): void {
+    this.kept.add(name, group)
+    for (const [topic, queues] of topics) this.#topics.put(topic, queues)
+    this.#topics.keep(name)
   }
 
   clusterInfo(): ClusterInfo {
@@ -275,11 +306,13 @@ export class RouteTable {
 
   /**
    * Removes the write permission from all topics of a broker. They stay read-only until they change
-   * or `addWritePerm` is called.
+   * or `addWritePerm` is called. A group that is down leaves the routes.
    * @returns the number of its topics
    */
   wipeWritePerm(brokerName: string): number {
-    return this.#topics.wipeWritePerm(brokerName)
+    const count = this.#topics.wipeWritePerm(brokerName)
+    if (!this.#brokers.get(brokerName)) this.kept.forget(brokerName)
+    return count
   }
 
   /**
@@ -312,10 +345,11 @@ export class RouteTable {
 
   /** Deletes a topic for the brokers of one cluster. */
   deleteTopicOfCluster(topic: string, clusterName: string): void {
-    this.#topics.deleteOf(topic, this.#brokers.clusters().get(clusterName) ?? [])
+    const kept = [...this.kept.all].flatMap(([name, { cluster }]) => (cluster === clusterName ? name : []))
+    this.#topics.deleteOf(topic, [...(this.#brokers.clusters().get(clusterName) ?? []), ...kept])
   }
 
-  #accept(registration: RegisteredBroker, nowMs: number): RegisterOutcome {
+  #accept(registration: RegisteredBroker, nowMs: number, former: BrokerMember | undefined): RegisterOutcome {
     const { brokerId, brokerAddr, enableActingMaster, topics } = registration
     const broker = this.#brokers.open(
       copiedString(registration.brokerName),
@@ -338,8 +372,10 @@ export class RouteTable {
       peerId: registration.peerId,
       timeoutMs: registration.timeoutMs ?? BROKER_TIMEOUT_MS,
       seenMs: nowMs,
+      ledMs: former?.ledMs,
     }
     this.#brokers.putMember(broker, member)
+    this.kept.note(broker, member, registration.state, former === undefined)
     const isChanged = !isSame || !isSameVersion(before.dataVersion, topics.dataVersion)
     const isSlave = brokerId !== MASTER_ID
     const isFirst = brokerId === broker.brokerIdMin
@@ -348,13 +384,18 @@ export class RouteTable {
     if (!isSlave || (enableActingMaster !== undefined && (isFirst || hasMore)))
       this.#takeTopics(broker, registration, { isChanged: isChanged && isFirst, isFirst, isSlave })
     if (registration.slice?.isLast !== false)
-      this.#brokers.putMember(broker, { ...member, dataVersion: topics.dataVersion })
+      this.#complete(broker, { ...member, dataVersion: topics.dataVersion })
     return {
       status: 'registered',
       isFirst: before === undefined,
       replaced: isSame ? undefined : before?.address,
       master: brokerId === MASTER_ID ? undefined : broker.members.get(MASTER_ID),
     }
+  }
+
+  #complete(broker: Broker, member: BrokerMember): void {
+    this.#brokers.putMember(broker, member)
+    if (hasAllTopics(member) && this.#topics.dropKept(broker.name)) this.onLeftovers()
   }
 
   #takeTopics(
@@ -398,7 +439,8 @@ export class RouteTable {
     for (const broker of brokers) {
       if (broker.members.size === 0) {
         this.#brokers.remove(broker)
-        gone.add(broker.name)
+        if (this.kept.all.has(broker.name)) this.#topics.keep(broker.name)
+        else gone.add(broker.name)
       } else if (broker.enableActingMaster && !broker.hasMaster) {
         // a slave that replaces the master accepts no messages
         this.wipeWritePerm(broker.name)

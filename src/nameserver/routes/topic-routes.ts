@@ -40,6 +40,9 @@ interface Owner {
   changeCount: number
   wipedAt: number
   addedAt: number
+  /** Entries from before this change are only kept for producers. Those from before `droppedAt` are gone. */
+  keptAt: number
+  droppedAt: number
 }
 
 /** A broker's queues of a topic. */
@@ -62,6 +65,8 @@ interface Topic {
 
 /** Queues of each topic by broker. A topic exists as long as one broker has queues of it. */
 export class TopicRoutes {
+  /** Called for each change of the queues, before it is complete. */
+  onChange: () => void = () => undefined
   readonly #limits: TopicLimits
   readonly #topics = new Map<string, Topic>()
   readonly #owners = new Map<string, Owner>()
@@ -76,12 +81,43 @@ export class TopicRoutes {
   }
 
   has(topic: string, brokerName: string): boolean {
-    return this.#find(topic)?.entries.some(({ owner }) => owner.brokerName === brokerName) === true
+    return (
+      this.#find(topic)?.entries.some((each) => each.owner.brokerName === brokerName && isLive(each)) === true
+    )
   }
 
   /** Returns the topic's queues, one entry per broker; undefined for an unknown topic. */
   queuesOf(topic: string): QueueData[] | undefined {
-    return this.#find(topic)?.entries.map(queuesNow)
+    const live = this.#find(topic)?.entries.filter(isLive)
+    return live?.length ? live.map(queuesNow) : undefined
+  }
+
+  /** Returns the queues that `keep` has left of a topic. */
+  keptOf(topic: string): QueueData[] {
+    return this.#find(topic)?.entries.flatMap((each) => (isLive(each) ? [] : queuesNow(each))) ?? []
+  }
+
+  /** The queues of all topics, with the kept ones. The caller can pause between two topics. */
+  *all(): Generator<[topic: string, queues: QueueData[]]> {
+    for (const name of this.#topics.keys()) yield [name, this.#find(name)?.entries.map(queuesNow) ?? []]
+  }
+
+  /** Takes the present topics of a broker out of everything but `keptOf`, until they are put again. */
+  keep(brokerName: string): void {
+    const owner = this.#owners.get(brokerName)
+    if (owner) owner.keptAt = ++owner.changeCount
+  }
+
+  /**
+   * Removes the kept topics of a broker.
+   * @returns whether `sweep` must free their memory
+   */
+  dropKept(brokerName: string): boolean {
+    const owner = this.#owners.get(brokerName)
+    if (!owner || owner.droppedAt === owner.keptAt) return false
+    owner.droppedAt = owner.keptAt
+    this.#unswept = this.#topics.keys()
+    return true
   }
 
   /**
@@ -91,7 +127,7 @@ export class TopicRoutes {
   checkRoom(brokerName: string, topics: readonly string[]): void {
     let [newCount, entryCount] = [0, this.#entryCount]
     for (const topic of topics) {
-      if (this.has(topic, brokerName)) continue
+      if (this.#find(topic)?.entries.some(({ owner }) => owner.brokerName === brokerName)) continue
       checkName('topic', topic, TOPIC_NAME_LENGTH_MAX)
       entryCount++
       if (!this.#topics.has(topic)) newCount++
@@ -117,6 +153,7 @@ export class TopicRoutes {
   /** Sets a broker's queues of a topic. The caller must have called `checkRoom`. */
   put(topic: string, queues: QueueData): void {
     const owner = this.#ownerOf(queues.brokerName)
+    this.onChange()
     const entry = { owner, queues, storedAt: owner.changeCount }
     const found = this.#find(topic)
     const index = found?.entries.findIndex((other) => other.owner === owner) ?? -1
@@ -208,6 +245,7 @@ export class TopicRoutes {
    */
   wipeWritePerm(brokerName: string): number {
     const owner = this.#owners.get(brokerName)
+    this.onChange()
     if (owner) owner.wipedAt = ++owner.changeCount
     return owner?.topicCount ?? 0
   }
@@ -218,6 +256,7 @@ export class TopicRoutes {
    */
   addWritePerm(brokerName: string): number {
     const owner = this.#owners.get(brokerName)
+    this.onChange()
     if (owner) owner.addedAt = ++owner.changeCount
     return owner?.topicCount ?? 0
   }
@@ -242,12 +281,12 @@ export class TopicRoutes {
     )
   }
 
-  *#namesWhere(passes: (topic: Topic) => boolean): Generator<string[]> {
+  *#namesWhere(passes: (live: Pick<Topic, 'entries'>) => boolean): Generator<string[]> {
     let names: string[] = []
     let count = 0
     for (const name of this.#topics.keys()) {
-      const topic = this.#find(name)
-      if (topic && passes(topic)) names.push(name)
+      const entries = this.#find(name)?.entries.filter(isLive)
+      if (entries?.length && passes({ entries })) names.push(name)
       if (++count % STEP_TOPICS !== 0) continue
       yield names
       names = []
@@ -258,7 +297,8 @@ export class TopicRoutes {
   #ownerOf(brokerName: string): Owner {
     const known = this.#owners.get(brokerName)
     if (known) return known
-    const owner = { brokerName, topicCount: 0, isGone: false, changeCount: 0, wipedAt: 0, addedAt: 0 }
+    const changes = { changeCount: 0, wipedAt: 0, addedAt: 0, keptAt: 0, droppedAt: 0 }
+    const owner = { brokerName, topicCount: 0, isGone: false, ...changes }
     this.#owners.set(brokerName, owner)
     return owner
   }
@@ -275,19 +315,25 @@ export class TopicRoutes {
   #removeWhere(name: string, isRemoved: (entry: Entry) => boolean): Topic | undefined {
     const found = this.#topics.get(name)
     if (!found) return undefined
-    const kept = found.entries.filter((entry) => !entry.owner.isGone && !isRemoved(entry))
+    const isOver = (entry: Entry): boolean => entry.storedAt < entry.owner.droppedAt || isRemoved(entry)
+    const kept = found.entries.filter((entry) => !entry.owner.isGone && !isOver(entry))
     if (kept.length === found.entries.length) return found
     for (const entry of found.entries) {
-      if (entry.owner.isGone || !isRemoved(entry)) continue
+      if (entry.owner.isGone || !isOver(entry)) continue
       entry.owner.topicCount--
       this.#entryCount--
     }
+    this.onChange()
     found.entries = kept
     if (kept.length > 0) return found
     for (const text of found.mappings?.values() ?? []) this.#mappingChars -= text.length
     this.#topics.delete(name)
     return undefined
   }
+}
+
+function isLive({ owner, storedAt }: Entry): boolean {
+  return storedAt >= owner.keptAt
 }
 
 /** Applies the changes of the owner's permissions. */

@@ -70,6 +70,19 @@ export function decodeTopicRouteData(body: Buffer): TopicRouteData {
   }
 }
 
+/** Most entries of `orderTopicConf`, which has one per broker. */
+export const ORDER_ENTRIES_MAX = 16_384
+
+/** Parses `orderTopicConf`, such as `broker-a:4;broker-b:2`. */
+export function orderedCountsOf({
+  orderTopicConf = '',
+}: TopicRouteData): [brokerName: string, count: number][] {
+  return orderTopicConf.split(';', ORDER_ENTRIES_MAX).flatMap((part): [string, number][] => {
+    const [brokerName = '', count = ''] = part.split(':', 2)
+    return brokerName === '' ? [] : [[brokerName, /^\d{1,6}$/.test(count) ? Number(count) : 0]]
+  })
+}
+
 /** Converts a broker name with its processes to JSON. */
 export function brokerDataJson(broker: BrokerData, dialect: JsonDialect): FastJson {
   const addresses = new Map<FastJson, FastJson>()

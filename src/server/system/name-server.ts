@@ -5,6 +5,7 @@ import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { KV_FILE } from '../../nameserver/kv-config.ts'
 import { NAMESRV_SETTINGS_FILE, NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
+import { KEPT_FILE } from '../../nameserver/routes/kept-file.ts'
 import { OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
 import { type Config, settingNames, settingOf } from '../config/settings.ts'
 import type { SharedParts } from './shared-parts.ts'
@@ -34,6 +35,7 @@ export function makeNamesrvGateway({
     directPort: namesrvDirectPort,
     kvConfigPath: kvConfigPathOf(host, config.values),
     settingsPath: NAMESRV_SETTINGS_FILE.pathIn(config.values.storePathRootDir),
+    keptPath: KEPT_FILE.pathIn(config.values.storePathRootDir),
     settings: namesrvValuesOf(config.otherKeys),
     mayChangeConfig: mayChangeSettings,
     startOnly: settingNames.filter((name) => !settingOf(name).isDynamic),

@@ -7,6 +7,7 @@ export const ABSENT: Readonly<Record<string, readonly string[]>> = {
     'namesrv/audit/',
     'namesrv/auth/',
     'namesrv/dynamic.json',
+    'namesrv/keptQueues.json',
     'namesrv/kvConfig.json',
   ],
   'they are left by an earlier fault, and a cell has only one': [

@@ -9,7 +9,7 @@ import { checkTopic, groupOfTopic, SystemTopic } from '../../../protocol/model/n
 import { Permission } from '../../../protocol/model/permission.ts'
 import type { TopicConfig } from '../../../protocol/model/topic-config.ts'
 import type { GrpcRoute } from '../../../protocol/peer/grpc-route.ts'
-import type { BrokerRoute, GrpcCluster } from '../grpc-parts.ts'
+import type { BrokerRoute, GrpcCluster, WrittenQueues } from '../grpc-parts.ts'
 import { OtherBrokers, type OtherRoute } from './other-brokers.ts'
 import type { OwnRoute } from './own-route.ts'
 
@@ -74,6 +74,16 @@ export class ClusterRoutes implements GrpcCluster {
     const routes = this.#routesOf(topic, view)
     view.made = { routes, config: own?.config, readQueueNums: own?.readQueueNums, perm }
     return routes
+  }
+
+  unavailableOf(topic: string): WrittenQueues[] {
+    const { listed, others } = this.#viewOf(topic) ?? {}
+    if (!listed || !others) return []
+    const silent = listed.queues.filter(({ brokerName }) => others.has(brokerName) && !others.get(brokerName))
+    const leaderless = [...listed.leaderless]
+      .filter(([name]) => name !== this.#broker.settings.brokerName && !others.get(name)?.ports)
+      .map(([brokerName, writeQueueNums]) => ({ brokerName, writeQueueNums, perm: Permission.WRITE }))
+    return [...leaderless, ...silent.filter(({ brokerName }) => !listed.leaderless.has(brokerName))]
   }
 
   async forward(

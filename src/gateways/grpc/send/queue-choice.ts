@@ -1,7 +1,7 @@
 import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
 import { jumpHash } from '../../../protocol/bytes/jump-hash.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
-import type { BrokerRoute } from '../grpc-parts.ts'
+import type { WrittenQueues } from '../grpc-parts.ts'
 
 /**
  * Chooses among the writable queues of all brokers. A message group gets the same queue as from RocketMQ's
@@ -10,7 +10,7 @@ import type { BrokerRoute } from '../grpc-parts.ts'
  * @returns undefined if there is no such queue
  */
 export function chooseQueue(
-  brokers: readonly BrokerRoute[],
+  brokers: readonly WrittenQueues[],
   by: string | number,
 ): { readonly brokerName: string; readonly queueId: number } | undefined {
   const writable = brokers.filter(({ perm }) => isWritable(perm))

@@ -95,11 +95,22 @@ export class SendCalls {
   async #route(send: Send, group: string | undefined): Promise<void> {
     const { broker, cluster, routes } = this.#parts
     const { call, raw, topic } = send
-    const queue = chooseQueue(await routes.require(topic), group ?? this.#routedCount++)
+    const available = await routes.require(topic)
+    // a message group keeps its queue
+    const unavailable = group === undefined ? [] : cluster.unavailableOf(topic)
+    const all = [...available, ...unavailable].sort((one, other) =>
+      one.brokerName < other.brokerName ? -1 : 1,
+    )
+    const queue = chooseQueue(all, group ?? this.#routedCount++)
     if (!queue)
       throw new MqError(
         'noPermission',
         `topic ${topic} has no writable queue: see its perm, and brokerPermission`,
+      )
+    if (unavailable.some(({ brokerName }) => brokerName === queue.brokerName))
+      throw new MqError(
+        'busy',
+        `the queue of this message group is on ${queue.brokerName}, which is unavailable. Try again`,
       )
     const { brokerName } = broker.settings
     const { isSlave } = broker.role

@@ -110,6 +110,7 @@ export class TestGrpc {
         await this.routesLoaded
         return this.brokers.flatMap((each) => each.#routeOf(topic))
       },
+      unavailableOf: () => [],
       forward: async ({ brokerName }, call) => {
         const other = this.brokers.find(({ test }) => test.broker.settings.brokerName === brokerName)
         if (!other) throw new MqError('notFound', `there is no broker ${brokerName}`)

@@ -1,0 +1,58 @@
+import type { Timer } from '../../base/host.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { GROUPS } from '../../protocol/catalogue/groups.ts'
+import { groupStateFields } from '../../protocol/frame/group-state.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import { isShardFolder } from '../shard-folder.ts'
+
+const INTERVAL_MS = 1000
+
+interface Parts {
+  readonly client: Pick<RemotingClient, 'connected'>
+  readonly isRaftMember: boolean
+  readonly wasRegistered: () => boolean
+  readonly identity: () => Readonly<Record<string, string>>
+}
+
+/** Sends the `GroupState` of a broker to TernMQ's NameServers every second. */
+export class GroupHeartbeat {
+  readonly namesrvs = new Set<string>()
+  readonly #broker: Broker
+  readonly #parts: Parts
+  #timer: Timer | undefined
+
+  constructor(broker: Broker, parts: Parts) {
+    this.#broker = broker
+    this.#parts = parts
+  }
+
+  /** Empty for a slave, and for a master that is neither a shard nor in a catalogue. */
+  get fields(): Record<string, string> {
+    const { catalogue, replication, role, store } = this.#broker
+    const { isRaftMember, wasRegistered } = this.#parts
+    const isOneOfSeveral = catalogue.isJoined || isShardFolder(store.settings.rootDir)
+    if (!isRaftMember && (role.isSlave || !isOneOfSeveral)) return {}
+    const isKeeper = catalogue.isKeeper && !role.isSlave
+    return groupStateFields({
+      catalogue: catalogue.isJoined ? catalogue.position.clusterId : '',
+      hasLeader: isRaftMember ? !role.isSlave || replication?.isMasterUp === true : undefined,
+      groups: isKeeper ? Array.from(catalogue.all(GROUPS), ([name]) => name) : undefined,
+      wasRegistered: wasRegistered(),
+    })
+  }
+
+  start(): void {
+    this.#timer = this.#broker.host.clock.after(INTERVAL_MS, () => this.start())
+    const { fields } = this
+    if (Object.keys(fields).length === 0) return
+    const { client, identity } = this.#parts
+    // without a response, because a timeout would replace the connection, and all topics would be sent again
+    const command = { code: RequestCode.BROKER_HEARTBEAT, extFields: { ...identity(), ...fields } }
+    for (const namesrv of this.namesrvs) client.connected(namesrv)?.sendOneway(command)
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+}

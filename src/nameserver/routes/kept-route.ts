@@ -1,0 +1,69 @@
+import type { BrokerData, QueueData, TopicRouteData } from '../../protocol/body/topic-route-data.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { isWritable, Permission } from '../../protocol/model/permission.ts'
+import type { KeptGroups } from './kept-groups.ts'
+
+/** Nothing can listen at port 0, so a client's connection fails at once, and without leaving its machine. */
+export const NO_ADDRESS = '0.0.0.0:0'
+
+/** Adds the groups without a leader to a route, so that producers hash their keys over the same queues as before. */
+export class KeptRoute {
+  readonly #route: TopicRouteData
+  readonly #groups: KeptGroups
+  /** With those of groups that are down, which only producers use. */
+  readonly #queues: QueueData[]
+  readonly #masters: ReadonlyMap<string, string | undefined>
+
+  /** @param kept the queues of groups that are down */
+  constructor(route: TopicRouteData, kept: readonly QueueData[], groups: KeptGroups) {
+    this.#route = route
+    this.#groups = groups
+    const writable = kept.filter(({ perm }) => isWritable(perm))
+    this.#queues = [
+      ...route.queueDatas,
+      ...writable.map((queues) => ({ ...queues, readQueueNums: 0, perm: Permission.WRITE })),
+    ].sort(byName)
+    this.#masters = new Map(
+      route.brokerDatas.map((each) => [each.brokerName, each.brokerAddrs.get(MASTER_ID)]),
+    )
+  }
+
+  /** The route with true addresses. If a group lacks its master, `orderTopicConf` lists the writable queues. */
+  listed(): TopicRouteData {
+    const lacks = ({ brokerName }: QueueData): boolean => this.#masters.get(brokerName) === undefined
+    const writable = this.#queues.filter(
+      (queues) => isWritable(queues.perm) && (!lacks(queues) || this.#groups.all.has(queues.brokerName)),
+    )
+    if (!writable.some(lacks)) return this.#route
+    const entries = writable.map(({ brokerName, writeQueueNums }) => `${brokerName}:${writeQueueNums}`)
+    return { ...this.#route, orderTopicConf: entries.join(';') }
+  }
+
+  /**
+   * The route with a master for each group. The Go client ignores `orderTopicConf`, and the Java client repeats an
+   * asynchronous send at another broker only after a failed connection.
+   */
+  withMasters(nowMs: number): TopicRouteData {
+    const groups = this.#groups
+    const leadOf = (name: string): string | undefined =>
+      groups.all.has(name) ? groups.leadOf(name, nowMs) : this.#masters.get(name)
+    // without any queue no key can move, and clients ask for a new route at each send
+    const isUsable = this.#route.queueDatas.some((each) => isWritable(each.perm) && leadOf(each.brokerName))
+    const listed = new Map(this.#route.brokerDatas.map((broker) => [broker.brokerName, broker]))
+    const brokerDatas = this.#queues.flatMap(({ brokerName, perm }): BrokerData | [] => {
+      const [broker, group] = [listed.get(brokerName), groups.all.get(brokerName)]
+      if (!group || !isWritable(perm)) return broker ?? []
+      const master = leadOf(brokerName) ?? (isUsable ? NO_ADDRESS : undefined)
+      const others = [...(broker?.brokerAddrs ?? [])].filter(([id, at]) => id !== MASTER_ID && at !== master)
+      const brokerAddrs = new Map(master === undefined ? others : [[MASTER_ID, master], ...others])
+      if (brokerAddrs.size === 0) return []
+      return { cluster: group.cluster, brokerName, enableActingMaster: false, ...broker, brokerAddrs }
+    })
+    return { ...this.#route, brokerDatas, queueDatas: this.#queues }
+  }
+}
+
+/** The Go client hashes over the queues in the order of the route, so all NameServers must agree on it. */
+function byName(one: QueueData, other: QueueData): number {
+  return one.brokerName < other.brokerName ? -1 : 1
+}
