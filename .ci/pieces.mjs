@@ -47,6 +47,8 @@ export const pieces = [
   cluster('defaults', 'pauses,rolling,two-groups'),
   cluster('replace', 'replace'),
   cluster('keeper-down', 'keeper-down'),
+  cluster('partitions-1', 'partitions --faults isolation,deaf,mute,bridge'),
+  cluster('partitions-2', 'partitions --faults flapping,loss,kill,group-down'),
   ...split(4, () => cluster('exactly-once', 'exactly-once --changes 50')),
   suite('faults', 'test:faults'),
   suite('crash', 'test:crash -- --seed $SEED'),

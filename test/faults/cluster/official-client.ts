@@ -1,11 +1,15 @@
 // The programs (Driven.java, GrpcDriven.java and driven.go in test/interop) read lines with words separated by tabs:
 //
-//     NUMBER BODY BROKER_NAME QUEUE_ID      sends a message. With a queue id of -1, the client chooses
+//     NUMBER BODY BROKER_NAME QUEUE_ID WAY KEY
+//
+// Each sends a message. With a queue id of -1, the client chooses. WAY is sync, async, oneway, or key for a send with a
+// selector or a message group. KEY is a number, and also chooses among Java's producers.
 //
 // They print:
 //
 //     @ready
 //     @sent NUMBER QUEUE_ID OFFSET OFFSET_MESSAGE_ID
+//     @sent NUMBER                          a one-way send has returned
 //     @failed NUMBER REASON
 //     @got NUMBER QUEUE_ID OFFSET           the consumer has received a message
 //     @error REASON                         a receive or an ack has failed (gRPC only)
@@ -16,6 +20,7 @@ import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
 import { until } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
 import { type Command, interop, type Program } from './interop.ts'
+import type { Way } from './mixed/stream.ts'
 import { PATIENCE_MS } from './patience.ts'
 
 /** `grpc` is the 5.x client for Java. */
@@ -26,9 +31,11 @@ export interface ClientOptions {
   readonly namesrv: string
   /** Required for `grpc`. */
   readonly endpoints?: string
-  /** These two are not for `go`. Default: the client's timeout of 3 s. */
+  /** Not for `go`. Default: the client's timeout of 3 s. */
   readonly requestMs?: number
   readonly credentials?: Credentials
+  /** For `java`. Default: 1. */
+  readonly producerCount?: number
   readonly topic: string
   /**
    * Settings of the producer. `quick`: one try of at most 1 s; Java reads its routes four times a second. Go has
@@ -53,6 +60,7 @@ export class OfficialClient {
   readonly received: Placed[] = []
   /** Failures of the consumer. */
   readonly errors: string[] = []
+  onReceived: (message: Placed) => void = (message) => void this.received.push(message)
   readonly #program: Program
   readonly #waiting = new Map<number, (outcome: Outcome) => void>()
   #isReady = false
@@ -93,9 +101,12 @@ export class OfficialClient {
   send(
     { body, sequence }: { sequence: number; body: Buffer },
     queue = { brokerName: '-', queueId: -1 },
+    { key, way }: { readonly way: Way; readonly key: number } = { way: 'sync', key: 0 },
   ): Promise<Outcome> {
     if (this.#program.hasEnded) return Promise.resolve({ failure: 'the program has ended' })
-    this.#program.write([sequence, body.toString('latin1'), queue.brokerName, queue.queueId].join('\t'))
+    this.#program.write(
+      [sequence, body.toString('latin1'), queue.brokerName, queue.queueId, way, key].join('\t'),
+    )
     return new Promise((resolve) => this.#waiting.set(sequence, resolve))
   }
 
@@ -129,7 +140,7 @@ export class OfficialClient {
     const sequence = Number(number)
     const placed = { sequence, queueId: Number(rest[0]), queueOffset: Number(rest[1]) }
     if (word === '@ready') this.#isReady = true
-    else if (word === '@got') this.received.push(placed)
+    else if (word === '@got') this.onReceived(placed)
     else if (word === '@error') this.errors.push(`${new Date().toISOString()} ${line}`)
     else if (word === '@sent' || word === '@failed') {
       const outcome =
@@ -141,12 +152,28 @@ export class OfficialClient {
 }
 
 function commandOf(options: ClientOptions, group: string, dir: string): Command {
-  const { credentials, endpoints = '', language, mode, namesrv, requestMs, topic } = options
+  const {
+    credentials,
+    endpoints = '',
+    language,
+    mode,
+    namesrv,
+    producerCount = 1,
+    requestMs,
+    topic,
+  } = options
   const args = [topic, group, mode]
-  if (language === 'go')
-    return { command: interop.goProgram, args: ['driven', ...args], env: { NAMESRV_ADDR: namesrv }, cwd: dir }
+  if (language === 'go') {
+    const env = {
+      NAMESRV_ADDR: namesrv,
+      ACCESS_KEY: credentials?.accessKey ?? '',
+      SECRET_KEY: credentials?.secretKey ?? '',
+    }
+    return { command: interop.goProgram, args: ['driven', ...args], env, cwd: dir }
+  }
   const properties = [
     '-Drocketmq.client.rebalance.lockInterval=2000',
+    `-Dinterop.producers=${producerCount}`,
     ...(requestMs ? [`-Dinterop.requestMs=${requestMs}`] : []),
     ...(credentials ? interop.signedBy(credentials) : []),
   ]

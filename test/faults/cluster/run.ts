@@ -15,6 +15,7 @@ import { missingOf } from '../tool.ts'
 import { buildChecker } from './checker.ts'
 import { interop } from './interop.ts'
 import { Network } from './network.ts'
+import { PARTITION_NAMES } from './partitions.ts'
 import { scenarios } from './scenarios.ts'
 
 const help = `npm run test:faults -- cluster [options]
@@ -22,6 +23,7 @@ const help = `npm run test:faults -- cluster [options]
   --rounds N    running machines that the scenario replace drains. Default: 4
   --down N      seconds without the keeper in the scenario keeper-down. Default: 600
   --election N  raftElectionTimeoutMs in the scenarios with several groups, for a slow machine. Default: 800
+  --faults a,b  faults in the scenario partitions. Default: ${PARTITION_NAMES.join()}
   --short       most faults once, and no scenario with a *
   --only a,b    run only these scenarios
   --seed TEXT   determines the order of the faults
@@ -36,6 +38,7 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '4' },
     down: { type: 'string', default: '600' },
     election: { type: 'string', default: '800' },
+    faults: { type: 'string', default: PARTITION_NAMES.join() },
     short: { type: 'boolean', default: false },
     only: { type: 'string' },
     seed: { type: 'string', default: String(randomInt(1_000_000_000)) },
@@ -48,6 +51,7 @@ const known = scenarios.map(({ name }) => name)
 const names = values.only?.split(',')
 const unknown = names?.find((name) => !known.includes(name))
 const chosen = scenarios.filter(({ isLong, name }) => names?.includes(name) ?? !(values.short && isLong))
+const faultNames = values.faults.split(',')
 const invalid = (['changes', 'rounds', 'down', 'election'] as const).find(
   (name) => !/^[1-9]\d*$/.test(values[name]),
 )
@@ -55,6 +59,8 @@ const invalid = (['changes', 'rounds', 'down', 'election'] as const).find(
 if (values.help) process.stdout.write(help)
 else if (unknown !== undefined)
   refuse(`--only: there is no scenario ${unknown}. Scenarios: ${known.join(', ')}`)
+else if (faultNames.some((name) => !PARTITION_NAMES.includes(name)))
+  refuse(`--faults must be some of ${PARTITION_NAMES.join(', ')}`)
 else if (invalid) refuse(`--${invalid} must be a number, at least 1`)
 else if (values.inside) await runSuite('cluster', runScenarios).then(exitAfterReport)
 else await buildAndEnter().catch((error) => runSuite('cluster', (report) => report.fail('start', error)))
@@ -88,6 +94,7 @@ async function runScenarios(report: Report): Promise<void> {
     replacementCount: Number(values.rounds),
     downMs: 1000 * Number(values.down),
     electionMs: Number(values.election),
+    faultNames,
     print,
   }
   print(`seed ${seed}, stores and logs: ${lab.dir}`)

@@ -10,6 +10,8 @@ export interface Plan {
   readonly replacementCount: number
   readonly downMs: number
   readonly electionMs: number
+  /** For the scenario `partitions`. */
+  readonly faultNames: readonly string[]
   readonly print: (line: string) => void
 }
 

@@ -7,6 +7,7 @@ import { exactlyOnce } from './commits/exactly-once.ts'
 import { TallyJobs } from './commits/tally-jobs.ts'
 import { rollingRestart, shortPauses, twoGroups } from './default-clients.ts'
 import { MqttLoad } from './mqtt-load.ts'
+import { partitions } from './partitions.ts'
 import { queueKills } from './queue-kills.ts'
 import { registrations } from './registrations.ts'
 import type { Scenario } from './scenario.ts'
@@ -46,6 +47,13 @@ export const scenarios: readonly Scenario[] = [
     isLong: true,
     install: KafkaLoad.install,
     run: keeperDown,
+  },
+  {
+    name: 'partitions',
+    about: 'broken networks under the load of all protocols, with the order of each key',
+    isLong: true,
+    install: KafkaLoad.install,
+    run: partitions,
   },
   {
     name: 'exactly-once',

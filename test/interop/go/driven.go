@@ -2,13 +2,16 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	rocketmq "github.com/apache/rocketmq-client-go/v2"
+	"github.com/apache/rocketmq-client-go/v2/consumer"
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
 )
@@ -19,17 +22,23 @@ const quickSendLimit = time.Second
 // test/faults/cluster/official-client.ts describes the lines.
 func runDriven(topic, group string, isQuick bool) {
 	t := &T{check: group}
-	options := []producer.Option{producer.WithNsResolver(resolver), producer.WithGroupName(t.Name("p"))}
+	credentials := primitive.Credentials{AccessKey: os.Getenv("ACCESS_KEY"), SecretKey: os.Getenv("SECRET_KEY")}
+	options := []producer.Option{producer.WithNsResolver(resolver), producer.WithCredentials(credentials)}
 	if isQuick {
 		options = append(options,
 			producer.WithQueueSelector(producer.NewManualQueueSelector()),
 			producer.WithRetry(0),
 			producer.WithSendMsgTimeout(quickSendLimit))
 	}
-	p, err := rocketmq.NewProducer(options...)
-	t.Must(err)
-	t.Must(p.Start())
-	_, err = newConsumer(group, topic, "*", reportReceived)
+	start := func(name string, more ...producer.Option) rocketmq.Producer {
+		own := []producer.Option{producer.WithGroupName(t.Name(name)), producer.WithInstanceName(instance())}
+		p, err := rocketmq.NewProducer(slices.Concat(options, own, more)...)
+		t.Must(err)
+		t.Must(p.Start())
+		return p
+	}
+	plain, keyed := start("p"), start("k", producer.WithQueueSelector(producer.NewHashQueueSelector()))
+	_, err := newConsumer(group, topic, "*", reportReceived, consumer.WithCredentials(credentials))
 	t.Must(err)
 	printLine("@ready")
 	lines := bufio.NewScanner(os.Stdin)
@@ -41,13 +50,44 @@ func runDriven(topic, group string, isQuick bool) {
 		if queueID >= 0 {
 			message.Queue = &primitive.MessageQueue{Topic: topic, BrokerName: words[2], QueueId: queueID}
 		}
-		go func() { printLine(sendDriven(p, words[0], message)) }()
+		p := plain
+		if words[4] == "key" {
+			p = keyed
+			message.WithShardingKey(words[5])
+		}
+		go func() { printLine(sendDriven(p, words[0], words[4], message)) }()
 	}
 	t.Must(lines.Err())
 }
 
-func sendDriven(p rocketmq.Producer, number string, message *primitive.Message) string {
-	result, err := p.SendSync(background, message)
+func sendAsync(p rocketmq.Producer, message *primitive.Message) (*primitive.SendResult, error) {
+	type outcome struct {
+		result *primitive.SendResult
+		err    error
+	}
+	// after an error, the client can call back twice
+	done := make(chan outcome, 2)
+	take := func(_ context.Context, result *primitive.SendResult, err error) { done <- outcome{result, err} }
+	if err := p.SendAsync(background, take, message); err != nil {
+		return nil, err
+	}
+	first := <-done
+	return first.result, first.err
+}
+
+func sendDriven(p rocketmq.Producer, number, way string, message *primitive.Message) string {
+	var result *primitive.SendResult
+	var err error
+	switch way {
+	case "async":
+		result, err = sendAsync(p, message)
+	case "oneway":
+		if err = p.SendOneWay(background, message); err == nil {
+			return "@sent " + number
+		}
+	default:
+		result, err = p.SendSync(background, message)
+	}
 	if err != nil {
 		return fmt.Sprintf("@failed %s %s", number, strings.ReplaceAll(err.Error(), "\n", " "))
 	}

@@ -20,7 +20,7 @@ export async function createEverywhere(
 export function startOfficial(
   lab: Lab,
   machines: Machines,
-  options: Pick<ClientOptions, 'language' | 'mode' | 'topic'>,
+  options: Pick<ClientOptions, 'language' | 'mode' | 'topic' | 'producerCount'>,
 ): Promise<OfficialClient> {
   const { namesrv, requestMs } = machines
   const endpoints = machines.addresses('grpcServerPort').join(';')

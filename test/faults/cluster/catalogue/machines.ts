@@ -22,9 +22,17 @@ export const GROUP_NAMES = ['broker-a-0', 'broker-a-1', 'broker-a-2'] as const
 
 const RAFT_PORT = 40_911
 
-/** Three machines with a member of each of three Raft groups. The first two stay, and are the addresses of clients. */
+interface Shape {
+  /** Default: 3. */
+  readonly groupCount?: number
+  /** The first machines stay, and are the addresses of clients. Default: 2. */
+  readonly lastingCount?: number
+}
+
+/** Three machines with a member of each of several Raft groups. */
 export class Machines {
   readonly all: Supervisor[] = []
+  readonly groups: readonly string[]
   readonly requests: Requests
   /** The catalogue at the last `refresh`. */
   readonly catalogue = new EntryLog()
@@ -33,7 +41,8 @@ export class Machines {
   readonly #lasting: readonly Machine[]
   readonly #cli: TestCli
 
-  private constructor(lab: Lab, plan: Plan, lasting: readonly Machine[]) {
+  private constructor(lab: Lab, plan: Plan, lasting: readonly Machine[], groupCount: number) {
+    this.groups = GROUP_NAMES.slice(0, groupCount)
     this.#lab = lab
     this.#plan = plan
     this.#lasting = lasting
@@ -43,11 +52,15 @@ export class Machines {
     lab.cleanup.after(() => this.#cli.interruption.abort())
   }
 
-  static async start(lab: Lab, plan: Plan): Promise<Machines> {
+  static async start(
+    lab: Lab,
+    plan: Plan,
+    { groupCount = 3, lastingCount = 2 }: Shape = {},
+  ): Promise<Machines> {
     const places = [await plan.network.add(), await plan.network.add(), await plan.network.add()]
-    const machines = new Machines(lab, plan, places.slice(0, 2))
+    const machines = new Machines(lab, plan, places.slice(0, lastingCount), groupCount)
     const dLegerPeers = places.map(({ host }, index) => `n${index}-${host}:${RAFT_PORT}`).join(';')
-    const args = ['--shards', String(GROUP_NAMES.length)]
+    const args = ['--shards', String(groupCount)]
     await Promise.all(
       places.map((place, index) =>
         machines.#add(place, args, { enableDLegerCommitLog: true, dLegerPeers, dLegerSelfId: `n${index}` }),
@@ -131,7 +144,7 @@ export class Machines {
 
   /** Waits until each group has three members, all in sync. */
   async untilWhole(): Promise<void> {
-    for (const group of GROUP_NAMES) {
+    for (const group of this.groups) {
       const check = async (): Promise<void> => {
         const seated = (await this.reportOf(group))?.members.filter(({ isSeated }) => isSeated) ?? []
         assert.ok(seated.length === 3 && seated.every(({ isInSync }) => isInSync), JSON.stringify(seated))

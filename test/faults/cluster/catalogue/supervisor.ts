@@ -19,6 +19,9 @@ export const PORTS = {
   grpcServerPort: 8081,
   kafkaListenPort: 9092,
   amqpListenPort: AMQP_PORT,
+  mqttListenPort: 1883,
+  stompListenPort: 61_613,
+  openwireListenPort: 61_616,
 } as const
 
 const COMMON = {
@@ -68,9 +71,10 @@ export class Supervisor {
     return `${this.machine.host}:${PORTS.listenPort + PORT_DISTANCE * slot}`
   }
 
-  async start(): Promise<void> {
+  /** @param waits until it is ready, which needs a leader in each group */
+  async start({ waits = true } = {}): Promise<void> {
     this.#process = this.#spawn()
-    await this.#process.logged('ready', 'clients')
+    if (waits) await this.#process.logged('ready', 'clients')
   }
 
   async stop(): Promise<void> {

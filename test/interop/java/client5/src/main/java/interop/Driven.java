@@ -4,8 +4,10 @@ import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
+import org.apache.rocketmq.client.producer.SendCallback;
 import org.apache.rocketmq.client.producer.SendResult;
 import org.apache.rocketmq.client.producer.SendStatus;
+import org.apache.rocketmq.client.producer.selector.SelectMessageQueueByHash;
 import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
@@ -14,6 +16,8 @@ import org.apache.rocketmq.common.message.MessageQueue;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 
 /**
@@ -40,13 +44,17 @@ final class Driven {
     }
 
     static void run(String topic, String group, boolean isQuick) throws Exception {
-        var driven = new Driven(topic, group, isQuick);
+        var all = new ArrayList<Driven>();
+        while (all.size() < Integer.getInteger("interop.producers", 1)) {
+            all.add(new Driven(topic, group, isQuick));
+        }
         consume(topic, group);
         System.out.println("@ready");
         var threads = Executors.newCachedThreadPool();
         var lines = new BufferedReader(new InputStreamReader(System.in));
         for (var line = lines.readLine(); line != null; line = lines.readLine()) {
             var words = line.split("\t");
+            var driven = all.get(Integer.parseInt(words[5]) % all.size());
             threads.execute(() -> System.out.println(driven.respond(words)));
         }
         System.exit(0);
@@ -73,7 +81,18 @@ final class Driven {
 
     private String respond(String[] words) {
         try {
-            var result = send(words[1], words[2], Integer.parseInt(words[3]));
+            var message = new Message(topic, words[1].getBytes(StandardCharsets.ISO_8859_1));
+            if (words[4].equals("oneway")) {
+                producer.sendOneway(message);
+                return "@sent " + words[0];
+            }
+            var result =
+                    switch (words[4]) {
+                        case "key" ->
+                                producer.send(message, new SelectMessageQueueByHash(), words[5]);
+                        case "async" -> sendAsync(message);
+                        default -> send(message, words[2], Integer.parseInt(words[3]));
+                    };
             if (result.getSendStatus() != SendStatus.SEND_OK) {
                 return "@failed " + words[0] + " " + result.getSendStatus();
             }
@@ -90,8 +109,25 @@ final class Driven {
         }
     }
 
-    private SendResult send(String body, String brokerName, int queueId) throws Exception {
-        var message = new Message(topic, body.getBytes(StandardCharsets.ISO_8859_1));
+    private SendResult sendAsync(Message message) throws Exception {
+        var result = new CompletableFuture<SendResult>();
+        producer.send(
+                message,
+                new SendCallback() {
+                    @Override
+                    public void onSuccess(SendResult sent) {
+                        result.complete(sent);
+                    }
+
+                    @Override
+                    public void onException(Throwable reason) {
+                        result.completeExceptionally(reason);
+                    }
+                });
+        return result.get();
+    }
+
+    private SendResult send(Message message, String brokerName, int queueId) throws Exception {
         if (queueId < 0) return producer.send(message);
         return producer.send(message, new MessageQueue(topic, brokerName, queueId));
     }

@@ -57,7 +57,9 @@ public final class GrpcDriven {
         for (var line = lines.readLine(); line != null; line = lines.readLine()) {
             var words = line.split("\t");
             var body = words[1].getBytes(StandardCharsets.ISO_8859_1);
-            var message = PROVIDER.newMessageBuilder().setTopic(topic).setBody(body).build();
+            var builder = PROVIDER.newMessageBuilder().setTopic(topic).setBody(body);
+            if (words[4].equals("key")) builder.setMessageGroup(words[5]);
+            var message = builder.build();
             threads.execute(() -> System.out.println(send(producer, words[0], message)));
         }
         Runtime.getRuntime().halt(0);
