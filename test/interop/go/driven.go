@@ -22,6 +22,8 @@ const quickSendLimit = time.Second
 // test/faults/cluster/official-client.ts describes the lines.
 func runDriven(topic, group string, isQuick bool) {
 	t := &T{check: group}
+	// the client dereferences a missing response after an asynchronous send has timed out
+	primitive.PanicHandler = func(reason interface{}) { fmt.Fprintln(os.Stderr, reason) }
 	credentials := primitive.Credentials{AccessKey: os.Getenv("ACCESS_KEY"), SecretKey: os.Getenv("SECRET_KEY")}
 	options := []producer.Option{producer.WithNsResolver(resolver), producer.WithCredentials(credentials)}
 	if isQuick {

@@ -15,7 +15,7 @@ import { QueueStream } from './queue-stream.ts'
 import type { Stream } from './stream.ts'
 import { ORDERED_CONSUMERS, TopicStreams } from './topic-streams.ts'
 
-const REST_MS = 1000
+const REST_MS = 1500
 
 const DRIVERS = [
   [mqtt, 'mqttListenPort'],

@@ -16,7 +16,7 @@ const QUEUE_COUNT = 2
 /** A producer chooses its NameServer at random. With this many, each NameServer most likely has one. */
 const PRODUCER_COUNT = 6
 
-const REST_MS = 1000
+const REST_MS = 1500
 
 /** The consumers that handle one message of a queue at a time. */
 export const ORDERED_CONSUMERS = ['ternmq', 'java']
@@ -57,7 +57,7 @@ export class TopicStreams {
           )
       const ways: Way[] = key === 0 ? ['key', 'sync', 'async', 'oneway'] : ['key', 'sync']
       for (const way of ways) {
-        if (way !== 'async') this.#addOwn(client.producer(), way, key)
+        if (way !== 'async') this.#addOwn(client.producer({ timeoutMs: machines.requestMs }), way, key)
         this.#addOfficial(java, way, key)
         if (way === 'key' || key === 0) this.#addOfficial(go, way, key)
       }

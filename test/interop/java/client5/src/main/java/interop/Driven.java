@@ -36,6 +36,7 @@ final class Driven {
         producer = new DefaultMQProducer(group + "-producer", AclChecks.hook());
         producer.setSendMsgTimeout(
                 Integer.getInteger("interop.requestMs", producer.getSendMsgTimeout()));
+        producer.setMqClientApiTimeout(producer.getSendMsgTimeout());
         if (isQuick) {
             producer.setPollNameServerInterval(QUICK_ROUTES_MS);
             producer.setSendMsgTimeout(QUICK_SEND_MS_MAX);
