@@ -6,6 +6,7 @@ import type { Random } from '#ternmq/base/host.ts'
 import { eventually } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
 import { GROUP_NAMES, Machines } from './catalogue/machines.ts'
+import { PORTS } from './catalogue/supervisor.ts'
 import { MixedLoad } from './mixed/mixed-load.ts'
 import type { Machine, Network } from './network.ts'
 import { PATIENCE_MS } from './patience.ts'
@@ -40,10 +41,15 @@ const FAULTS: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
     await pause(ROUTES_MS)
     await load.progress()
   },
-  async bridge({ load, network, places: [first, second] }) {
+  async bridge({ load, machines, network, places: [first, second] }) {
     network.cut([first], [second])
     await pause(ROUTES_MS)
     await load.progress()
+    for (const { host } of [first, second]) {
+      const problems = await machines.outputOf(`cluster problems --namesrv ${host}:${PORTS.namesrvPort}`)
+      assert.match(problems.replaceAll(/\s+/g, ' '), /cannot reach each other/, `at ${host}: ${problems}`)
+      assert.doesNotMatch(problems, /has no leader/)
+    }
   },
   async flapping({ network, places, random }) {
     for (let left = 16; left > 0; left--) {

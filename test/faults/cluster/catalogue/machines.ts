@@ -110,6 +110,12 @@ export class Machines {
     return out
   }
 
+  /** Runs a command whose exit code is a result. */
+  async outputOf(line: string): Promise<string> {
+    const { error, out } = await this.#cli.run(...line.split(' '))
+    return `${error}${out}`
+  }
+
   /** Repeats a command until it succeeds. */
   insist(line: string): Promise<string> {
     return eventually(() => this.run(line), { what: 'a command', withinMs: PATIENCE_MS, everyMs: 1000 })
