@@ -128,7 +128,7 @@ async function trialOf(states: Readonly<Record<string, Fields>>): Promise<Trial>
 }
 
 describe('the route of a topic whose group has no leader', () => {
-  it('has a follower as master during an election, and then an address that refuses connections', async () => {
+  it('has a follower as master during an election, and then an invalid address', async () => {
     const trial = await trialOf({ b0: LED, a0: LED, a1: LED, a2: LED })
     assert.deepEqual(await trial.masters(), ['a0', 'b0'])
     assert.equal((await trial.route(OWN)).orderTopicConf, undefined)

@@ -3,8 +3,11 @@ import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { isWritable, Permission } from '../../protocol/model/permission.ts'
 import type { KeptGroups } from './kept-groups.ts'
 
-/** Nothing can listen at port 0, so a client's connection fails at once, and without leaving its machine. */
-export const NO_ADDRESS = '0.0.0.0:0'
+/**
+ * Its port is invalid, so a client fails at once, before it connects. After a refused connection, the Java client 5.5.0
+ * would drop a one-way send without an error. Cut to 16 bits, the port is 0.
+ */
+export const NO_ADDRESS = '0.0.0.0:131072'
 
 /** Adds the groups without a leader to a route, so that producers hash their keys over the same queues as before. */
 export class KeptRoute {

@@ -5,7 +5,7 @@ import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { eventually } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
-import { GROUP_NAMES, Machines } from './catalogue/machines.ts'
+import { Machines } from './catalogue/machines.ts'
 import { PORTS } from './catalogue/supervisor.ts'
 import { MixedLoad } from './mixed/mixed-load.ts'
 import type { Machine, Network } from './network.ts'
@@ -14,6 +14,9 @@ import type { Plan } from './scenario.ts'
 
 /** Official clients read their routes every 30 s, so a wrong route shows only after that time. */
 const ROUTES_MS = 35_000
+
+/** Sends that the client does not repeat itself. */
+const WITHOUT_RETRY = /^(java-oneway|go-async)/
 
 interface Scene {
   readonly machines: Machines
@@ -93,7 +96,7 @@ export async function partitions(lab: Lab, plan: Plan): Promise<void> {
   const places = [place('m0'), place('m1'), place('m2')] as const
   const scene = { machines, network, load, places, random: new SeededRandom(`${seed} partitions`) }
   for (const name of faultNames) {
-    await spreadLeaders(machines)
+    if (await spreadLeaders(machines)) await pause(ROUTES_MS)
     await load.progress()
     await lab.check(`${name}: clients continue`, async () => {
       const beganMs = performance.now()
@@ -119,31 +122,38 @@ async function groupDown({ load, machines }: Scene): Promise<void> {
     await machines.find('m2').kill()
     await machines.find('m2').start({ waits: false })
     await pause(2 * ROUTES_MS)
-    const repeating = load.streams.filter(({ name }) =>
-      /^(java-a?sync|go-sync|ternmq-(sync|oneway))/.test(name),
-    )
-    const [sinceMs, counts] = [performance.now(), repeating.map(({ ackedCount }) => ackedCount + 20)]
-    const hasSent = (): boolean => repeating.every(({ ackedCount }, at) => ackedCount >= (counts[at] ?? 0))
-    await eventually(hasSent, { what: 'sends without a key', withinMs: PATIENCE_MS })
-    const failures = repeating.flatMap(({ failures, name }) =>
-      failures.flatMap(({ atMs, text }) => (atMs > sinceMs ? `${name}: ${text}` : [])),
-    )
+    const keyless = load.streams.filter(({ way }) => way !== 'key')
+    const [sinceMs, counts] = [performance.now(), keyless.map(({ ackedCount }) => ackedCount + 1)]
+    const check = (): void => {
+      for (const [at, stream] of keyless.entries())
+        assert.equal(stream.missingIn(counts[at] ?? 0, (counts[at] ?? 0) + 10), undefined)
+    }
+    await eventually(check, { what: 'messages without a key', withinMs: PATIENCE_MS })
+    const failures = keyless
+      .filter(({ name }) => !WITHOUT_RETRY.test(name))
+      .flatMap(({ failures, name }) =>
+        failures.flatMap(({ atMs, text }) => (atMs > sinceMs ? `${name}: ${text}` : [])),
+      )
     assert.deepEqual(failures.slice(0, 4), [])
   } finally {
     for (const pid of pids.slice(0, 2)) process.kill(pid, 'SIGCONT')
   }
 }
 
-async function spreadLeaders(machines: Machines): Promise<void> {
-  for (const [slot, group] of GROUP_NAMES.slice(0, 2).entries()) {
+/** @returns whether a leader has changed */
+async function spreadLeaders(machines: Machines): Promise<boolean> {
+  let hasChanged = false
+  for (const [slot, group] of machines.groups.entries()) {
     const address = machines.find(`m${slot}`).addressOf(slot)
     const check = async (): Promise<boolean> => {
       if ((await machines.reportOf(group))?.leader === `n${slot}`) return true
+      hasChanged = true
       await machines.run(`broker promote ${address}`)
       return false
     }
     await eventually(check, { what: `the leader ${address}`, withinMs: PATIENCE_MS, everyMs: 1000 })
   }
+  return hasChanged
 }
 
 async function pidAt(machines: Machines, address: string): Promise<number> {

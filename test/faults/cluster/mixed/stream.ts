@@ -46,9 +46,13 @@ export class Stream {
 
   /** Names the first acknowledged message below `count` that a consumer lacks. */
   missing(count = this.ackedCount): string | undefined {
-    if (this.way === 'oneway') return undefined
+    return this.way === 'oneway' ? undefined : this.missingIn(0, count)
+  }
+
+  /** The same for a range of numbers, and also for one-way sends. */
+  missingIn(from: number, to: number): string | undefined {
     for (const [consumer, numbers] of this.#received)
-      for (let number = 0; number < count; number++)
+      for (let number = from; number < to; number++)
         if (!numbers.has(number)) return `${consumer} lacks message ${number} of ${this.name}`
     return undefined
   }
