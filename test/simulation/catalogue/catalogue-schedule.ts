@@ -108,7 +108,8 @@ export class CatalogueSchedule {
     const { log, random, site } = this.#stage
     const { keeper = assert.fail('I50: no group is the keeper') } = site
     if (keeper.shape !== 'raft') return
-    const others = site.groups.filter((group) => group !== keeper)
+    // c can be draining, and then takes no topic
+    const others = site.groups.filter((group) => group !== keeper && group.name !== 'c')
     const [one, other] = [keeper, anyOf(random, others)].map(leadingOf) as [ServerMachine, ServerMachine]
     log.info({ between: [one.address, other.address] }, 'BROKEN LINK')
     this.#faults.breakLink(one, other)
