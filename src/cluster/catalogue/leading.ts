@@ -7,6 +7,7 @@ import { SharedChanges } from '../../broker/catalogue/shared-changes.ts'
 import type { ReadCall, Report } from '../../protocol/catalogue/calls.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { Feed, POLL_MS } from './feed.ts'
+import { awaitUnrecorded } from './members.ts'
 import type { Participant } from './participant.ts'
 
 /** A report waits so long for the tables. An entry that fails must not hold up the next page. */
@@ -75,7 +76,10 @@ export class Leading {
     const { applied } = catalogue
     let problem = this.#applier?.problem
     try {
-      if (applied > this.#confirmed) await this.#durable.confirmed()
+      if (applied > this.#confirmed) {
+        await this.#durable.confirmed()
+        await awaitUnrecorded(this.#own, applied, 2 * APPLY_MS)
+      }
       this.#confirmed = applied
     } catch (error) {
       problem = messageOf(error)

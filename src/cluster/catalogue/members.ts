@@ -1,6 +1,7 @@
-import { messageOf } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
 import { endpointOf } from '../../base/written/address.ts'
+import { PROBE } from '../../protocol/catalogue/calls.ts'
 import { GROUPS, type GroupEntry, type GroupMember } from '../../protocol/catalogue/groups.ts'
 import type { ClusterNode } from '../cluster-node.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
@@ -42,6 +43,32 @@ export function keepMembers(own: Participant, scope: Scope): void {
       host.log.debug({ error: messageOf(error) }, 'could not record the members of this group'),
     )
   void attempt().then(() => scope.every(CHECK_MS, attempt))
+}
+
+/**
+ * The keeper waits only for the replicas in the entry of a group, so the leader waits for those that it has not recorded yet.
+ * @throws MqError busy if one of them serves clients without the revision
+ */
+export async function awaitUnrecorded(own: Participant, revision: number, withinMs: number): Promise<void> {
+  const { catalogue } = own.broker
+  const recorded = catalogue.get(GROUPS, catalogue.group)?.members ?? []
+  const others = nodesOf(own).filter(
+    ({ address, isHeard, isSelf }) =>
+      isHeard && !isSelf && recorded.every((each) => each.address !== address),
+  )
+  if (others.length === 0) return
+  const probe = PROBE.encode({
+    clusterId: catalogue.position.clusterId,
+    revision,
+    keeper: own.keeperName,
+    address: '',
+  })
+  const check = async ({ address }: ClusterNode): Promise<void> => {
+    const answer = await askStatus(own.seat.peers, address, { code: PROBE.code, ...probe })
+    if (typeof answer === 'object' && answer.isJoined && answer.isCleared && answer.applied < revision)
+      throw new MqError('busy', `its new replica ${address} has not applied revision ${revision}`)
+  }
+  await own.seat.scope.sleep(withinMs, Promise.all(others.map(check)))
 }
 
 /** The fields of a group's entry that its leader decides. */
