@@ -47,7 +47,9 @@ tests:
     input_series:
       - { series: 'ternmq_disk_used_ratio{instance="a"}', values: '0.79x9 0.82x9' }
       - { series: 'ternmq_disk_limit_ratio{instance="a", action="delete"}', values: '0.85x19' }
-      - { series: 'ternmq_disk_limit_ratio{instance="a", action="refuse"}', values: '0.9x19' }
+      - { series: 'ternmq_disk_limit_ratio{instance="a", action="refuse"}', values: '0.95x19' }
+      - { series: 'ternmq_disk_used_ratio{instance="b"}', values: '0.79x9 0.82x9' }
+      - { series: 'ternmq_disk_limit_ratio{instance="b", action="refuse"}', values: '0.9x19' }
     alert_rule_test:
       - { alertname: TernMQDiskNearlyFull, eval_time: 9m, exp_alerts: [] }
       - alertname: TernMQDiskNearlyFull
@@ -55,6 +57,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: 'The disk of a is 82% full. Add space, or see ternmq doctor.' }
+          - exp_labels: { severity: warning, instance: b }
+            exp_annotations: { summary: 'The disk of b is 82% full. Add space, or see ternmq doctor.' }
 
   - name: a NameServer loses the broker
     interval: 1m

@@ -22,7 +22,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses messages. Its /readyz has the reason.'
       - alert: TernMQDiskNearlyFull
-        expr: ternmq_disk_used_ratio > on (instance) group_left () min by (instance) (ternmq_disk_limit_ratio) - 0.05
+        expr: ternmq_disk_used_ratio > on (instance) group_left () min by (instance) (ternmq_disk_limit_ratio{action="refuse"} - 0.1 or ternmq_disk_limit_ratio{action="delete"} - 0.05)
         for: 5m
         labels: { severity: warning }
         annotations:

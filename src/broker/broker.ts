@@ -11,6 +11,7 @@ import { StoreAdmin } from './admin/store-admin.ts'
 import { systemNames } from './admin/system-names.ts'
 import { AlertTable } from './alerts/alert-table.ts'
 import type { Alerting } from './alerts/alerting.ts'
+import { hostHolders } from './bridge/host-holders.ts'
 import { TopicBridge } from './bridge/topic-bridge.ts'
 import { Carrier } from './carrying/carrier.ts'
 import { PartMigration } from './carrying/part-migration.ts'
@@ -70,6 +71,7 @@ import type { Replication } from './replication/replication.ts'
 import { TableCopies } from './replication/table-copies.ts'
 import type { Trends } from './reports/trends.ts'
 import { refuseLostPolicies } from './retention/lost-policies.ts'
+import { SpaceHolders } from './retention/space-holders.ts'
 import { SpentRecords } from './retention/spent-records.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
@@ -183,6 +185,7 @@ export class Broker extends Lifecycle {
   readonly bridge: TopicBridge
   readonly jms: JmsState
   readonly lite: LiteTopics
+  readonly holders: SpaceHolders
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
   /** Set if the process records a history of figures. */
@@ -323,6 +326,13 @@ export class Broker extends Lifecycle {
       owner,
       isTraced: (record, isKept) => mayBeCopy(record) || (isKept && this.dedup.isInWindow(record)),
     })
+    this.holders = new SpaceHolders({
+      store,
+      sizes: this.sizes,
+      features: this.features,
+      isOpenToAll: () => this.#isOpenToAll,
+    })
+    store.holders = this.holders
     this.#followRetention(carrier, new DeletedUnread(core))
 
     // replicas get the tables in this order, and features start and stop in it
@@ -338,7 +348,7 @@ export class Broker extends Lifecycle {
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
     this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)
-    this.register(this.lite)
+    this.register(this.lite, { holders: () => hostHolders(hosts, this.sizes) })
     this.register(this.history, { tables: [this.alerts, this.ownAlerts] }, this.producers, this.queues)
     this.register(this.sessions, this.catalogue)
     for (const factory of parts.features) this.#added.set(factory, factory.create(this))
@@ -383,6 +393,12 @@ export class Broker extends Lifecycle {
       : undefined
   }
 
+  /** Whether no protocol has users or rules. */
+  get #isOpenToAll(): boolean {
+    const hasHostUsers = this.store.features.state.used.includes('host-users')
+    return !this.settings.hasUsers && !hasHostUsers && !this.devices.tables.some(({ isInForce }) => isInForce)
+  }
+
   #followRetention(carrier: Carrier, deletedUnread: DeletedUnread): void {
     const neededFrom = async (minOffset: number): Promise<number> => {
       // a slave does not know which messages wait, so it keeps what its master has
@@ -397,7 +413,11 @@ export class Broker extends Lifecycle {
       if (this.role.isSlave) return neededFrom(minOffset)
       return this.bridge.delays.mayWaitIn(this.timers) ? this.timers.retainFrom(minOffset) : minOffset
     }
-    this.timers.drainWhile(() => this.bridge.delays.isUsed && this.bridge.delays.mayWaitIn(this.timers))
+    this.timers.drainWhile(
+      () =>
+        !this.store.deletesForSpace ||
+        (this.bridge.delays.isUsed && this.bridge.delays.mayWaitIn(this.timers)),
+    )
     this.store.keeper = this.keeper
     this.store.waitingFrom = async (minOffset, isForced) => {
       const end = Math.min(minOffset, await (isForced ? neededByForce : neededFrom)(minOffset))

@@ -26,6 +26,7 @@ import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
 import { salvagingSegments } from './recovery/segment-salvage.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import type { DueStep } from './retention/disk-watch.ts'
+import type { ReserveFile } from './retention/reserve-file.ts'
 import { logSpaceOf, reservedMsOf } from './retention/retention-plan.ts'
 import { checkStoreFormat } from './store-format.ts'
 import { StoreParts } from './store-parts.ts'
@@ -234,6 +235,16 @@ export class MessageStore extends StoreParts {
     return this.watch.isOnlyAboveLimit ? this.intake.despiteFullDisk(append) : append()
   }
 
+  /** See `DiskWatch.isOutOfSpace`. */
+  get isOutOfSpace(): boolean {
+    return this.watch.isOutOfSpace
+  }
+
+  /** Blocks for the journal of the tables. */
+  get journalReserve(): Pick<ReserveFile, 'moveTo' | 'sizeBytes'> {
+    return this.watch.journalReserve
+  }
+
   /** Whether this machine can write the records of `appendEnding`. */
   get hasSomeSpace(): boolean {
     return this.intake.isSound && this.watch.hasSomeSpace
@@ -281,6 +292,11 @@ export class MessageStore extends StoreParts {
   passDue<Result>(step: DueStep, append: () => Result): Result {
     const inGroup = (): Result => this.intake.despiteFullGroup('hasSpareSpace', append)
     return this.watch.hasSpaceFor(step) ? this.intake.despiteFullDisk(inGroup) : inGroup()
+  }
+
+  /** Like `passDue`, for records that hold their log file only if a full disk deletes nothing. */
+  passHeld<Result>(step: DueStep, append: () => Result): Result {
+    return this.refusal === undefined || this.deletesForSpace ? append() : this.passDue(step, append)
   }
 
   /** See `AppendPipeline.stage`. */

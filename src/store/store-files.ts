@@ -26,7 +26,7 @@ import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
 import { CHECKPOINT_FILE } from './recovery/rocketmq-checkpoint.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { AGES_FILE } from './retention/ages-note.ts'
-import { RESERVE_FILE, START_RESERVE_FILE } from './retention/reserve-file.ts'
+import { JOURNAL_RESERVE_FILE, RESERVE_FILE, START_RESERVE_FILE } from './retention/reserve-file.ts'
 import { SCRUB_FILE } from './scrub/scrubber.ts'
 import { MANIFEST_FOLDER, RUNS_FOLDER } from './segments/segment-files.ts'
 import { FORMAT_FILE } from './store-format.ts'
@@ -59,6 +59,7 @@ export const storeFiles: readonly StoreFile[] = [
   SYNC_FAILED_FILE,
   CUT_FOLDER,
   RESERVE_FILE,
+  JOURNAL_RESERVE_FILE,
   START_RESERVE_FILE,
   AGES_FILE,
   FORMAT_FILE,

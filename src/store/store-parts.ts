@@ -50,7 +50,7 @@ import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
 import type { Keeper } from './retention/keeper.ts'
 import { RecordAges } from './retention/record-ages.ts'
-import { Retention } from './retention/retention.ts'
+import { type HolderSurvey, Retention } from './retention/retention.ts'
 import { deletesForSpace } from './retention/retention-plan.ts'
 import type { Scrubber } from './scrub/scrubber.ts'
 import { storeScrubber } from './scrub/store-scrubber.ts'
@@ -110,6 +110,8 @@ export abstract class StoreParts {
   waitingFrom: (minOffset: number, isForced: boolean) => Promise<number> = async (minOffset) => minOffset
   /** Set by the broker. Default: all records expire with their log files. */
   keeper: Keeper | undefined
+  /** Set by the broker. */
+  holders: HolderSurvey | undefined
   /** Set before `open` if the broker has a bucket. */
   tier: Tier | undefined
   /** Whether another replica has written to a bucket. Set by the broker. */
@@ -264,8 +266,9 @@ export abstract class StoreParts {
       settings,
       log,
       onChange: () => this.intake.update(),
-      mustSort: () => this.isTiered,
-      onMeasured: (freeBytes) => this.retention.measured(freeBytes),
+      sortBytes: () => this.retention.sortBytes,
+      onMeasured: (freeBytes, isRefusing) => this.retention.measured(freeBytes, isRefusing),
+      ownsBlocks: () => !this.pipeline.isCopy && !this.copyRule?.isRevocable,
     })
     const parts = { host, log, segments, queues, index, settings, checksums, entryChecksums }
     const deletionsFrom = (): number => this.retention.deletionsFrom
@@ -292,6 +295,7 @@ export abstract class StoreParts {
     })
     this.logGuard = new LogGuard({ host, worn, settings, holes, files: log.files, checkpointer })
     this.retention = new Retention({
+      endFile: () => this.intake.isSound && this.pipeline.endFile(),
       ...{ host, checkpointer, store: this },
       recordAges: new RecordAges({ store: this, storedMsAt: (offset) => this.lookup.storedMsAt(offset) }),
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),

@@ -17,7 +17,8 @@ describe('the reports of a broker with a bucket', () => {
     const all = await tier.done(sizes.ofStore())
     assert.deepEqual(all.topics.get('T'), { liveBytes, remoteBytes: liveBytes, deadBytes: 0 })
     assert.deepEqual(tier.status.requests, requests)
-    assert.equal(sizes.largest(1)[0]?.topic, 'filler')
+    await tier.done(tier.broker.holders.update())
+    assert.match(tier.broker.holders.text, /messages: topic filler /)
     assert.equal(all.deadBytes, 0)
   })
 

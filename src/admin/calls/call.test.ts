@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { describe, it } from 'node:test'
-import { shellWord } from '../output/shell-words.ts'
+import { shellWord } from '../../base/written/shell-word.ts'
 import { type Call, callOf, commandOf } from './call.ts'
 import { ADDRESS_OPTIONS } from './known-addresses.ts'
 import { offeredTerms, offerNamed, offers } from './offers.ts'

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
+import { shellWord } from '../../base/written/shell-word.ts'
 import { flagOf, inputOf } from '../option.ts'
-import { shellWord } from '../output/shell-words.ts'
 import type { Offer } from './offers.ts'
 
 /** Options whose values are never repeated in an answer. */

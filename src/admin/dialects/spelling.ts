@@ -1,8 +1,8 @@
 import { MqError } from '../../base/errors.ts'
+import { shellWord } from '../../base/written/shell-word.ts'
 import type { Dialect, NameKind } from '../../protocol/model/dialect.ts'
 import { DLQ_TOPIC_PREFIX, dlqTopicOf, isDlqTopic } from '../../protocol/model/names.ts'
 import type { OptionTable } from '../option.ts'
-import { shellWord } from '../output/shell-words.ts'
 import type { Dialects } from './dialects.ts'
 
 const KINDS_BY_FORM: Readonly<Record<string, NameKind>> = { '<topic>': 'topic', '<group>': 'group' }

@@ -164,7 +164,7 @@ function checkDamage(brokerName: string, { clock, info, isMember }: BrokerState,
 const KEEP_LESS =
   'lower the retention of the largest topics (ternmq topic list --sizes). If they have none, lower fileReservedTime'
 
-const FILLING = `. Warning: above diskSpaceCleanForciblyRatio the broker deletes unexpired messages. Free disk space, or ${KEEP_LESS}`
+const FILLING = `. Warning: a full disk refuses messages. With cleanFileForciblyEnable, or below feature level 12, it deletes the oldest ones first. Free disk space, or ${KEEP_LESS}`
 
 const MOVE_MORE = 'see the rows about its tiered storage and its local space'
 
@@ -197,6 +197,9 @@ function checkDisks(brokerName: string, info: Info, report: Report): void {
         : '',
     )
   }
+  const holders = info.get('diskHolders')
+  if (holders !== undefined && !info.get('messagesRefused')?.includes(holders))
+    report(`space of ${brokerName}`, holders)
 }
 
 function checkClock(

@@ -1,7 +1,7 @@
+import { shellWord } from '../../base/written/shell-word.ts'
 import { PENDING_COUNT_MAX } from '../../protocol/body/pending-messages.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { counted, spanText } from '../output/rows.ts'
-import { shellWord } from '../output/shell-words.ts'
 import { CONSUMERS_WAIT, SEE_PENDING } from '../queues/held-queues.ts'
 import { kafkaTransactionsAt } from '../queues/kafka-transactions.ts'
 import type { Report } from './report.ts'

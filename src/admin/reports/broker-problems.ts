@@ -105,7 +105,8 @@ export function storeProblems(summary: BrokerSummary, warnPercent: number): Prob
     })
   if (percent >= warnPercent && !isPlannedUsage(tierInfoOf(info), percent)) {
     const severity = percent >= DISK_PERCENT.critical ? 'critical' : 'warning'
-    const finding = `${nameOf(summary)} uses ${percent} % of its disk.`
+    const holders = info.has('diskHolders') ? ` ${info.get('diskHolders')}.` : ''
+    const finding = `${nameOf(summary)} uses ${percent} % of its disk.${holders}`
     problems.push({ severity, kind: 'disk', ...about, count: percent, finding })
   }
   return problems

@@ -1,8 +1,8 @@
+import { shellWord } from '../../base/written/shell-word.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { TopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
 import { allowMissingTopic, type Cluster } from '../cluster/cluster.ts'
-import { shellWord } from '../output/shell-words.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { queueListOf } from './queue-lists.ts'
 

@@ -1,5 +1,5 @@
+import { shellWord } from '../../base/written/shell-word.ts'
 import { joined, partsOf, required } from '../option.ts'
-import { shellWord } from '../output/shell-words.ts'
 import { done, JsonOnly, type Verb, verb } from '../verb.ts'
 
 const create = verb('tls', 'create', {

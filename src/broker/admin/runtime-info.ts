@@ -33,6 +33,7 @@ export function runtimeInfo(broker: Broker): Map<string, string> {
     ...totals(broker),
     ...log(broker),
     ...disk(broker),
+    ...holders(broker),
     ...pools(),
     ...delays(broker),
     ...timers(broker),
@@ -44,6 +45,7 @@ export function runtimeInfo(broker: Broker): Map<string, string> {
 export function storeInfo(broker: Broker): Map<string, string> {
   return new Map([
     ...disk(broker),
+    ...holders(broker),
     ...refusal(broker.refusal),
     ...repairs(broker.store, broker.host),
     ...tier(broker),
@@ -243,6 +245,12 @@ function tier({ store, tiering }: Broker): Pairs {
   for (const [kind, { bytes, count, failures }] of Object.entries(requests))
     pairs.push([`tierRequests_${kind}`, `${count}, ${failures} failed, ${bytesText(bytes)}`])
   return pairs
+}
+
+/** Not in RocketMQ. Only present while the disk fills. */
+function holders({ holders: { text }, refusal: reason, store }: Broker): Pairs {
+  const isFilling = reason !== undefined || store.diskUsedRatio() >= store.settings.retention.maxUsedRatio
+  return isFilling && text !== '' ? [['diskHolders', text]] : []
 }
 
 function disk({ host, store }: Broker): Pairs {

@@ -11,6 +11,17 @@ export interface Takeover extends LogEnd {
   readonly beganMs: number
 }
 
+/** Something whose messages take disk space until an operator or a consumer frees them. */
+export interface SpaceHolder {
+  /** Such as `queue`. The largest holders of each kind are shown. */
+  readonly kind: string
+  readonly name: string
+  /** An estimate. A message can count for several holders. */
+  readonly bytes: number
+  /** The words of the command that frees the space, without quotes. A `--` before the last one is shown only if necessary. */
+  readonly command: readonly string[]
+}
+
 /** A `slave` serves consumers. A Raft `follower` changes nothing but what its group commits. */
 export type ReplicaKind = 'slave' | 'follower'
 
@@ -45,10 +56,12 @@ export interface BrokerFeature extends DeletionListener {
   offsetReplaced?(group: string, queue: TopicQueue): void
   connectionClosed?(connectionId: number): void
   /**
-   * Called at a master before the log files below `minOffset` expire. A full disk deletes them without asking.
+   * Called at a master before the log files below `minOffset` expire. A store that deletes for space does not ask.
    * @returns log offset of the first record that the feature still needs
    */
   retainFrom?(minOffset: number): number | Promise<number>
+  /** Called in any role while the disk fills, and read over many turns. */
+  holders?(): Iterable<SpaceHolder> | AsyncIterable<SpaceHolder>
   /** Ends waiting requests and refuses new ones. May be called several times. */
   drain?(): void
   /** Log and tables are still writable. */

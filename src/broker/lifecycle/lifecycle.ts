@@ -66,6 +66,7 @@ export abstract class Lifecycle {
       host: this.host,
       turn,
       store: store.settings,
+      space: store,
       syncLog: () => store.log.datasync(),
       useFeature: (feature) => store.features.use(feature),
     })
@@ -97,6 +98,11 @@ export abstract class Lifecycle {
   /** Reason why messages are refused now; undefined if the broker is writable. */
   get refusal(): string | undefined {
     return this.store.refusal
+  }
+
+  /** Whether a commit would survive a kill. A full disk can have no space left for it. */
+  get canStoreOffsets(): boolean {
+    return this.metadata.hasRoom
   }
 
   /** @throws as `Metadata.add` */

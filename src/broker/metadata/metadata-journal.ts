@@ -23,8 +23,18 @@ const ATTEMPTS = 2
 /** Bytes of a long line that are encoded or written in one step. */
 const STEP_BYTES = 128 * 1024
 
+/** Space that a commit may need. Kafka's metadata has up to 4 KiB. */
+const COMMIT_BYTES = 8 * 1024
+
 const SPACE = 0x20
 const HEX_DIGITS = Buffer.from('0123456789abcdef')
+
+/** What the store knows about its disk. */
+export interface JournalSpace {
+  readonly isOutOfSpace: boolean
+  /** A file of zeros. Readers of all versions take zeros for the end of a journal. */
+  readonly journalReserve: { readonly sizeBytes: number; moveTo(path: string): void }
+}
 
 /**
  * A short log of changes to topics, groups and offsets, in addition to RocketMQ's JSON files. The
@@ -45,6 +55,7 @@ export class MetadataJournal {
   readonly #disk: Disk
   readonly #dir: string
   readonly #twins: JournalTwins
+  readonly #space: JournalSpace | undefined
   readonly #turn: Turn
   readonly #isSyncFlush: boolean
   readonly #onFailed: (error: unknown, isInDoubt: boolean) => void
@@ -67,6 +78,8 @@ export class MetadataJournal {
   #isSyncing = false
   #number = 0
   #end = 0
+  /** Size of the reserve that has become this journal; 0 for any other journal. */
+  #ownedBytes = 0
   #addedBytes = 0
   /** The journals before this number are synced, with their names. */
   #syncedNumber = 0
@@ -80,6 +93,7 @@ export class MetadataJournal {
     disk: Disk
     dir: string
     twins: JournalTwins
+    space?: JournalSpace | undefined
     turn: Turn
     isSyncFlush: boolean
     onFailed: (error: unknown, isInDoubt: boolean) => void
@@ -87,6 +101,7 @@ export class MetadataJournal {
     this.#disk = parts.disk
     this.#dir = parts.dir
     this.#twins = parts.twins
+    this.#space = parts.space
     this.#turn = parts.turn
     this.#isSyncFlush = parts.isSyncFlush
     this.#onFailed = parts.onFailed
@@ -116,6 +131,24 @@ export class MetadataJournal {
     return () => this.#urgentCount - this.#unsynced.length >= count
   }
 
+  /** Whether a further line can be written, even if another program takes each free block. */
+  get hasRoom(): boolean {
+    const space = this.#space
+    if (!space?.isOutOfSpace) return true
+    const ownedBytes = Math.max(this.#ownedBytes - this.#end, space.journalReserve.sizeBytes)
+    return ownedBytes - this.#linesEnd >= COMMIT_BYTES
+  }
+
+  /**
+   * Writes the pending lines.
+   * @returns whether a new journal would give up blocks that a full disk cannot replace
+   */
+  mustContinue(isDiskTight: () => boolean): boolean {
+    this.flush()
+    const hasBlocks = this.#ownedBytes - this.#end >= COMMIT_BYTES && !this.#isInDoubt
+    return hasBlocks && (this.#space?.isOutOfSpace === true || isDiskTight())
+  }
+
   /** Size of the current journal in bytes. */
   get bytes(): number {
     return this.#end
@@ -137,6 +170,10 @@ export class MetadataJournal {
    */
   begin(): number {
     this.flush()
+    return this.#begin(0)
+  }
+
+  #begin(ownedBytes: number): number {
     this.#disk.mkdirSync(this.#dir)
     const file = this.#disk.openSync(`${this.#dir}/${nameOf(this.#number + 1)}`, 'create')
     this.#file?.closeSync()
@@ -144,6 +181,7 @@ export class MetadataJournal {
     this.#number++
     this.#twins.begin(nameOf(this.#number))
     this.#end = 0
+    this.#ownedBytes = ownedBytes
     this.#isNamed = false
     this.#isInDoubt = true
     this.#write(file, Buffer.concat(this.#unsynced))
@@ -281,8 +319,8 @@ export class MetadataJournal {
     const syncsAtOnce = this.#syncsAtOnce
     this.#syncsAtOnce = false
     try {
-      if (this.#earlier.length > 0) for (const part of this.#earlier.splice(0)) this.#write(this.#file, part)
-      this.#write(this.#file, bytes)
+      if (this.#earlier.length > 0) for (const part of this.#earlier.splice(0)) this.#append(part)
+      this.#append(bytes)
     } catch (error) {
       this.#isInDoubt ||= syncsAtOnce
       this.#onFailed(error, false)
@@ -322,6 +360,20 @@ export class MetadataJournal {
     this.#file?.closeSync()
     this.#file = undefined
     this.#twins.close()
+  }
+
+  /** Continues in the reserve if the disk is full. */
+  #append(bytes: Buffer): void {
+    try {
+      this.#write(this.#file as File, bytes)
+    } catch (error) {
+      const reserve = this.#space?.journalReserve
+      if (!isDiskFull(error) || !reserve || reserve.sizeBytes === 0) throw error
+      const { sizeBytes } = reserve
+      reserve.moveTo(`${this.#dir}/${nameOf(this.#number + 1)}`)
+      this.#begin(sizeBytes)
+      this.#write(this.#file as File, bytes)
+    }
   }
 
   #write(file: File, bytes: Buffer): void {

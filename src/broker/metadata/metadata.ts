@@ -10,7 +10,7 @@ import { DATA_VERSION_ZERO, type DataVersion } from '../../protocol/model/data-v
 import { JOURNAL_FOLDER, TWINS_FOLDER } from '../../store/files/store-layout.ts'
 import type { FlushDiskType } from '../../store/store-settings.ts'
 import { JournalTwins } from './journal-twins.ts'
-import { encodeLine, MetadataJournal } from './metadata-journal.ts'
+import { encodeLine, type JournalSpace, MetadataJournal } from './metadata-journal.ts'
 import { SyncWaiters } from './sync-waiters.ts'
 import { type FiledTable, TableFiles } from './table-files.ts'
 import { type LargeTable, prepareLoad, type SmallTable } from './table-load.ts'
@@ -137,6 +137,7 @@ export class Metadata {
     tables?: readonly StoredTable[]
     useFeature?: (feature: Feature) => void
     syncLog?: () => Promise<unknown>
+    space?: JournalSpace
   }) {
     const { host, turn, store, tables = [] } = parts
     this.#syncLog = parts.syncLog ?? (() => Promise.resolve())
@@ -152,6 +153,7 @@ export class Metadata {
       disk: host.disk,
       dir: JOURNAL_FOLDER.pathIn(store.rootDir),
       twins: new JournalTwins(host, store.rootDir),
+      space: parts.space,
       turn,
       isSyncFlush,
       onFailed: (error, isInDoubt) => {
@@ -387,6 +389,11 @@ export class Metadata {
     return this.#tables.find(({ journalKind }) => journalKind === letter)
   }
 
+  /** See `MetadataJournal.hasRoom`. Without it, no offset may be confirmed. */
+  get hasRoom(): boolean {
+    return this.#journal.hasRoom
+  }
+
   /** See `MetadataJournal.ensureSynced`. */
   ensureSynced(): boolean {
     return this.#journal.ensureSynced()
@@ -513,7 +520,8 @@ export class Metadata {
   /** @param isWhole whether these are all changed tables, so that the journals can be deleted */
   async #write(tables: readonly StoredTable[], isWhole: boolean): Promise<void> {
     // begin a journal first, so that the files include everything in the older journals
-    const number = this.#journal.begin()
+    const continues = this.#journal.mustContinue(() => this.#files.isDiskTight)
+    const number = continues ? this.#journal.number : this.#journal.begin()
     this.#syncedBytes = this.#journal.addedBytes
     if (isWhole) {
       this.#foldedBytes = this.#journal.addedBytes
@@ -531,6 +539,8 @@ export class Metadata {
     }
     await this.syncMessages()
     await (isWhole ? this.#syncOlder(number) : this.#journal.syncOlder(number))
+    // without its end, this journal would undo newer changes in the files
+    if (continues) await this.#journal.syncAll()
     // a large table that has no space must not hold up the others
     let areAllWritten = true
     for (const [table, content] of contents)

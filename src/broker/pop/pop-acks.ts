@@ -186,7 +186,7 @@ export class PopAcks {
     this.#count(message)
     if (message.reviveQueueId === ORDER_REVIVE_QUEUE_ID) {
       this.#ackOrdered(message)
-      this.#parts.metadata.whenFlushed(done, true)
+      this.#parts.metadata.whenFlushed(done, this.#parts.metadata.hasRoom)
       return
     }
     const { queueOffset } = message
@@ -204,7 +204,8 @@ export class PopAcks {
         inFlight.postpone(point, point.dueMs)
         onChanged()
       }
-      done(isStored)
+      if (isStored) this.#parts.unlogged.whenPassed(point, queueOffset, done)
+      else done(false)
     })
   }
 

@@ -349,7 +349,7 @@ describe('PopService', () => {
     assert.ok(m0)
     const end = disk.fail(({ kind, path }) => kind === 'write' && path.includes('commitlog'), 'ENOSPC')
     assert.equal(await pops.ack(m0), false, 'the acknowledgement is rejected')
-    assert.equal(await pops.pop(), undefined, 'the pop is rejected')
+    assert.deepEqual(await pops.bodies(), ['m2'], 'a pop needs no record')
     await clock.advance(20_000)
     end()
     await clock.advance(5_000)

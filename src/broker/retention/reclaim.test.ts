@@ -229,7 +229,7 @@ describe('a filling disk [sweep]', () => {
       for (; run.store.refusal === undefined; await run.clock.advance(1000))
         count += (await run.send('large', 3, 100_000)).length
       await run.clock.advance(12_000)
-      assert.match(run.store.refusal ?? '', /largest topics are large \([\d.]+ MiB\), orders/)
+      assert.match(run.store.refusal ?? '', /: topic large [\d.]+ MiB \(ternmq topic purge large\)/)
       assert.equal((await run.test.messages('large')).length, count)
       deleteRecords(run.test, 'large')
       await run.clock.advance(12_000)

@@ -15,9 +15,6 @@ import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
-const NAMED_TOPICS = 3
-const MIB = 1024 * 1024
-
 /** How often, and how many times, `whenSettled` looks whether the tables are synced. */
 const POLL_MS = 20
 const POLLS_MAX = 50
@@ -72,15 +69,6 @@ export class TopicKeeper implements Keeper {
 
   get needsSpareSpace(): boolean {
     return this.#parts.owner.isUsed
-  }
-
-  get largestTopics(): string {
-    const largest = this.#parts.sizes.largest(NAMED_TOPICS).filter(({ liveBytes }) => liveBytes > 0)
-    const noteOf = (topic: string): string =>
-      topic === this.#parts.owner.topic ? ' in queues that must be consumed or purged' : ''
-    return largest
-      .map(({ liveBytes, topic }) => `${topic} (${(liveBytes / MIB).toFixed(1)} MiB${noteOf(topic)})`)
-      .join(', ')
   }
 
   moveStarts(): Promise<void> {

@@ -195,7 +195,7 @@ describe('the retention of a topic', () => {
       [topics.get('T'), deadBytes],
       [{ liveBytes: 6 * bytes, remoteBytes: 0, deadBytes: 4 * bytes }, 14 * bytes],
     )
-    assert.deepEqual(next.broker.sizes.largest(1), [{ topic: 'U', liveBytes: 10 * bytes }])
+    assert.equal(topics.get('U')?.liveBytes, 10 * bytes)
   })
 })
 

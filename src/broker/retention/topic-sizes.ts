@@ -150,15 +150,6 @@ export class TopicSizes {
     return this.last && this.#parts.store.clock.monoMs() < this.#recentUntilMs ? this.last : this.ofStore()
   }
 
-  /** The topics with the most live bytes on the disk at the last `ofStore`. */
-  largest(count: number): { topic: string; liveBytes: number }[] {
-    const all = Array.from(this.last?.topics ?? [], ([topic, size]) => ({
-      topic,
-      liveBytes: localBytesOf(size),
-    }))
-    return all.sort((one, other) => other.liveBytes - one.liveBytes).slice(0, count)
-  }
-
   /** The highest start that leaves a queue `bytesMin`. Outside the log it passes only whole runs. */
   async startKeeping(
     queue: ConsumeQueue,

@@ -21,6 +21,19 @@ describe('a persistent session', () => {
     assert.deepEqual([fresh.client.isResumed, fresh.bodies, test.send('a', '')], [false, [], 'noSubscribers'])
   })
 
+  it('is named as a holder of disk space, with the command that deletes it', async () => {
+    const test = new SessionsFixture()
+    await test.subscriber('my laptop', '#')
+    test.send('a', 'x'.repeat(2048))
+    await test.pass(0)
+    const { broker, clock } = test.test
+    await clock.advanceUntilSettled(broker.holders.update(), 1000)
+    assert.match(
+      broker.holders.text,
+      /: MQTT session 'my laptop' 2 KiB \(ternmq session delete 'my laptop'\)$/,
+    )
+  })
+
   it('keeps both directions of QoS 2 through a crash', async () => {
     const test = new SessionsFixture()
     const first = await test.subscriber('c', 'a', 2)

@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import { forEachInSteps, StepRunner, type Steps } from '../../base/steps.ts'
 import { TimingWheel } from '../../base/timing-wheel.ts'
-import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
+import type { BrokerFeature, SpaceHolder } from '../lifecycle/broker-feature.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
 import { Broadcasts } from './broadcasts.ts'
 import { Backlogs } from './delivery/backlogs.ts'
@@ -18,6 +18,7 @@ import { type Identity, PERMIT_UNKNOWN, type SessionPermit } from './model/permi
 import { type SessionCounts, SessionTotals } from './model/reports.ts'
 import { SessionReports } from './session-reports.ts'
 import type { BaseParts, SessionSetup } from './state/parts.ts'
+import { SPACES } from './state/parts.ts'
 import { RetainedTable } from './state/retained-table.ts'
 import { SessionTable } from './state/session-table.ts'
 import { Subscriptions } from './subscriptions.ts'
@@ -59,6 +60,30 @@ export class Sessions implements BrokerFeature, SessionSetup {
     this.#lifetimes = new Lifetimes({ ...parts, intake: this.#intake, subscriptions }, this.#wills)
     this.reports = new SessionReports({ ...parts, clients: this.#lifetimes.clients, wills: this.#wills })
     engine.listen({ serving: () => this.#adopt(), reset: () => this.#reset() })
+  }
+
+  *holders(): Iterable<SpaceHolder> {
+    const { state } = this.#parts.engine
+    for (const { bytes, name } of state.queuesOf(SPACES.sessions))
+      yield { kind: 'MQTT session', name, bytes, command: ['ternmq', 'session', 'delete', '--', name] }
+    for (const { bytes } of state.queuesOf(SPACES.retained))
+      yield {
+        kind: 'retained MQTT messages',
+        name: '#',
+        bytes,
+        command: ['ternmq', 'retained', 'delete', '#'],
+      }
+    // the backlog of a shared subscription ends with its last member
+    for (const { bytes, name } of state.queuesOf(SPACES.shares)) {
+      const [member] = this.#parts.table.filters.shares.get(name)?.members ?? []
+      if (member)
+        yield {
+          kind: 'shared subscription',
+          name,
+          bytes,
+          command: ['ternmq', 'session', 'delete', '--', member.owner.name],
+        }
+    }
   }
 
   get counts(): SessionCounts {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { decodeMessage, encodeMessage } from '../../protocol/message/message-codec.ts'
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
+import { testSettings } from '../../store/test-kit/test-store.ts'
 import { TestTransactions, TX_GROUP } from '../test-kit/test-transactions.ts'
 
 const ROUND_MS = 30_000
@@ -14,6 +15,18 @@ describe('Transactions', () => {
     tx.disk.fail(({ kind, path }) => kind === 'write' && path.includes('commitlog'), 'ENOSPC')
     await tx.test.close()
     assert.equal(tx.test.clock.timerCount, 0)
+  })
+
+  it('end while sends are refused, if the store deletes nothing for space', async () => {
+    const retention = { ...testSettings().retention, isCleanForciblyEnabled: false }
+    const tx = TestTransactions.open({ store: { retention } })
+    const halves = [await tx.prepare('yes'), await tx.prepare('no')] as const
+    tx.disk.space = () => ({ totalBytes: 1e11, freeBytes: 8e9 })
+    await tx.test.clock.advance(1000)
+    assert.ok(tx.test.broker.refusal)
+    assert.deepEqual([await tx.commit(halves[0]), await tx.end(halves[1], 'ROLLED_BACK')], ['ok', 'ok'])
+    assert.deepEqual([await tx.bodies(), tx.test.broker.transactions.count], [['yes'], 0])
+    await tx.close()
   })
 
   it('deliver a message when it is committed, not before', async () => {

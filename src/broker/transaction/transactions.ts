@@ -232,7 +232,9 @@ export class Transactions implements MetadataTable, BrokerFeature {
 
   #commit({ origin, physicalOffset }: HalfMessage): void {
     try {
-      this.#halves.commit(physicalOffset, this.#committed, origin)
+      this.#parts.store.passHeld('routing', () =>
+        this.#halves.commit(physicalOffset, this.#committed, origin),
+      )
     } catch (error) {
       this.#failed(origin)
       // the caller gets the thrown error instead

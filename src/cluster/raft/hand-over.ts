@@ -173,7 +173,7 @@ export class HandOver {
 
   /** Both members must prefer the peer, and the peer must have space. Otherwise hand-overs would never end. */
   #isPreferred({ name, report }: Peer): boolean {
-    if (report?.needsSpace) return false
+    if (report?.needsSpace || report?.isFull) return false
     const { config } = this.#parts
     const lists = [this.preferred, report?.preferred ?? []]
     return lists.every((list) => this.#rankOf(name, list) < this.#rankOf(config.dLegerSelfId, list))

@@ -63,6 +63,8 @@ export class KafkaService implements Service {
     this.#broker = broker
     logSettingNotes(broker)
     broker.feature(kafkaState).producerTransactions.settings = this.#context.settings
+    const { port } = this.#context
+    broker.feature(kafkaState).address = () => (port.isServed ? port.address : '')
     if (this.#context.port.isServed) cluster.calls.serve(KAFKA_CALL, refuseAsFollower)
     this.#followCatalogue(broker, cluster)
   }

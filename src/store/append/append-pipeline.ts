@@ -290,6 +290,16 @@ export class AppendPipeline {
     }
   }
 
+  /**
+   * Ends the newest file of the log early, also while messages are refused. A copy cannot do that.
+   * @throws the disk's error
+   */
+  endFile(): void {
+    if (this.isCopy) return
+    if (!this.#isScheduled) this.#beginTurn()
+    this.#log.roll()
+  }
+
   /** Writes all appended bytes. If a write is under way, it continues with them when it is done. */
   readonly commit = (): void => {
     this.#isScheduled = false

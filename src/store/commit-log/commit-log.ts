@@ -50,6 +50,8 @@ export class CommitLog {
    */
   isSuspect = false
   observer: WrittenBytes | undefined
+  /** Offset up to which the disk has allocated the blocks after `end`. See `allocateAhead`. */
+  allocatedEnd = 0
   /** Offset up to which the observer has the bytes. */
   #shownEnd = 0
   #chunk: TailChunk | undefined
@@ -72,6 +74,7 @@ export class CommitLog {
     this.writtenEnd = end
     this.durableEnd = durableEnd
     this.#shownEnd = end
+    this.allocatedEnd = 0
   }
 
   /** Offset of the first byte that is kept. */
@@ -255,6 +258,7 @@ export class CommitLog {
     this.tail.rollBack(this.writtenEnd)
     this.#chunk = undefined
     this.end = this.writtenEnd
+    this.allocatedEnd = 0
     this.files.truncate(this.end)
     try {
       if (this.files.has(this.end)) this.files.datasyncSync(this.files.startOf(this.end))
@@ -398,7 +402,7 @@ export class CommitLog {
     const inFile = this.files.isEmpty ? fileBytes : this.end - this.files.startOf(this.end)
     const isAtFileEnd = this.end >= this.files.endOffset
     if (isAtFileEnd) this.#beginFile()
-    else if (inFile + bytes + BLANK_BYTES > fileBytes) this.#roll()
+    else if (inFile + bytes + BLANK_BYTES > fileBytes) this.roll()
   }
 
   #beginFile(): void {
@@ -412,7 +416,7 @@ export class CommitLog {
    * Ends the current file with a blank and begins the next. Changes nothing if the next file cannot
    * be created.
    */
-  #roll(): void {
+  roll(): void {
     const next = this.files.startOf(this.end) + this.files.fileBytes
     if (next === this.files.endOffset) this.files.create(next)
     let chunk = this.#chunk

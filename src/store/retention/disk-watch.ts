@@ -3,7 +3,13 @@ import type { DiskSpace, Host, Timer } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import { growthProblem } from './growth-check.ts'
-import { RESERVE_FILE, ReserveFile, startReserveOf } from './reserve-file.ts'
+import {
+  allocateAhead,
+  JOURNAL_RESERVE_FILE,
+  RESERVE_FILE,
+  ReserveFile,
+  startReserveOf,
+} from './reserve-file.ts'
 import {
   DiskGate,
   type FolderSpace,
@@ -18,9 +24,6 @@ const INTERVAL_MS = 1000
 /** See `checkIfGrown`. */
 const GROWTH_PART = 1 / 16
 
-/** Space for sorting one log file, in files. */
-const SORT_FILES = 1.5
-
 const OUT_OF_FILES =
   'no file can be opened, as too many are open: raise ulimit -n, or the limit of the system'
 
@@ -31,6 +34,13 @@ const PAGE_BYTES = 4096
 
 /** Maximum size of the reserve for a start. It takes at most half of the free space. */
 const START_BYTES_MAX = 64 * 1024
+
+/** Maximum size of the blocks for offsets, and of those for acknowledgements. */
+const OWNED_BYTES_MAX = 1024 * 1024
+const OWNED_PAGES_MIN = 4
+
+/** The last allocated bytes of the log are left to the records that are on their way. */
+const OWNED_BYTES_MIN = 64 * 1024
 
 /** See `hasSomeSpace`. The rest is left to tables and checkpoints. */
 const SOME_BYTES_MIN = 128 * 1024
@@ -47,6 +57,7 @@ export type DueStep = keyof typeof LEFT_BY
  * Checks every second whether the store's disks have free space, and reserves some for metadata.
  */
 export class DiskWatch {
+  readonly journalReserve: ReserveFile
   readonly #host: Host
   readonly #settings: StoreSettings
   readonly #gate: DiskGate
@@ -54,8 +65,9 @@ export class DiskWatch {
   readonly #startReserve: ReserveFile
   readonly #log: CommitLog
   readonly #onChange: () => void
-  readonly #onMeasured: ((freeBytes: number) => void) | undefined
-  readonly #mustSort: (() => boolean) | undefined
+  readonly #onMeasured: ((freeBytes: number, isRefusing: boolean) => void) | undefined
+  readonly #ownsBlocks: (() => boolean) | undefined
+  readonly #sortBytes: (() => number) | undefined
   #timer: Timer | undefined
   /** The last refusal, while the log says that messages are rejected. */
   #reported: string | undefined
@@ -71,15 +83,17 @@ export class DiskWatch {
   #checkedEnd = 0
 
   /**
-   * @param parts `onChange`: called whenever `refusal` may have changed. `mustSort`: whether only sorting frees log files
+   * @param parts `onChange`: called whenever `refusal` may have changed. `sortBytes`: see `Retention.sortBytes`.
+   *   `ownsBlocks`: whether acknowledgements need no other file than this log
    */
   constructor(parts: {
     host: Host
     settings: StoreSettings
     log: CommitLog
     onChange: () => void
-    mustSort?: () => boolean
-    onMeasured?: (freeBytes: number) => void
+    sortBytes?: () => number
+    onMeasured?: (freeBytes: number, isRefusing: boolean) => void
+    ownsBlocks?: () => boolean
   }) {
     const { rootDir, retention } = parts.settings
     this.#host = parts.host
@@ -87,9 +101,11 @@ export class DiskWatch {
     this.#gate = new DiskGate(retention)
     this.#reserve = new ReserveFile(parts.host.disk, RESERVE_FILE.pathIn(rootDir))
     this.#startReserve = startReserveOf(parts.host.disk, rootDir)
+    this.journalReserve = new ReserveFile(parts.host.disk, JOURNAL_RESERVE_FILE.pathIn(rootDir))
+    this.#ownsBlocks = parts.ownsBlocks
     this.#log = parts.log
     this.#onChange = parts.onChange
-    this.#mustSort = parts.mustSort
+    this.#sortBytes = parts.sortBytes
     this.#onMeasured = parts.onMeasured
   }
 
@@ -103,6 +119,11 @@ export class DiskWatch {
     return this.#gate.isOnlyAboveLimit && (this.#filesRefusal ?? this.#growthRefusal) === undefined
   }
 
+  /** Whether a write has lacked space, or would. */
+  get isOutOfSpace(): boolean {
+    return this.#gate.refusal !== undefined && !this.#gate.isOnlyAboveLimit
+  }
+
   /** `refusal`, with advice if its reason is a full disk. */
   refusalWith(source: { readonly advice: string }): string | undefined {
     return this.#gate.refusal === undefined ? this.refusal : this.#gate.refusal + source.advice
@@ -111,7 +132,12 @@ export class DiskWatch {
   /** Whether a few small records can be written, although messages may be rejected. */
   get hasSomeSpace(): boolean {
     if (this.refusal === undefined || this.isOnlyAboveLimit) return true
-    return this.#freeBytes >= SOME_BYTES_MIN && !this.#isGrowthInDoubt && this.#filesRefusal === undefined
+    const hasBlocks = this.#log.allocatedEnd - this.#log.end > OWNED_BYTES_MIN
+    return (
+      (hasBlocks || this.#freeBytes >= SOME_BYTES_MIN) &&
+      !this.#isGrowthInDoubt &&
+      this.#filesRefusal === undefined
+    )
   }
 
   /**
@@ -127,7 +153,7 @@ export class DiskWatch {
 
   /** Whether little or none of that is left: two log files, or three quarters of the space above the limit. */
   get isSpareSpaceLow(): boolean {
-    return this.isOnlyAboveLimit && this.#leftBytes <= this.#lowBytes
+    return this.isOutOfSpace || (this.isOnlyAboveLimit && this.#leftBytes <= this.#lowBytes)
   }
 
   /**
@@ -207,6 +233,8 @@ export class DiskWatch {
     if (!isDiskFull(error)) return
     this.#freeBytes = 0
     this.#refuse(this.#newestLogDir())
+    // the log has lost its blocks with the rejected messages, and the reserve was just freed
+    this.#reserving(() => this.#allocateLog())
   }
 
   /** Called when a file or folder could not be accessed. The next check finds out whether any can be opened. */
@@ -234,7 +262,7 @@ export class DiskWatch {
     this.#timer = this.#host.clock.after(INTERVAL_MS, () => {
       this.#check()
       this.#keepReserves()
-      this.#onMeasured?.(this.#freeBytes)
+      this.#onMeasured?.(this.#freeBytes, this.#gate.refusal !== undefined)
       this.#arm()
     })
   }
@@ -247,8 +275,7 @@ export class DiskWatch {
       this.#freeBytes = space.freeBytes
       this.#totalBytes = space.totalBytes
       const missingBytes = this.#reserve.sizeBytes > 0 ? 0 : reserveBytesOf(space)
-      const sortBytes = this.#mustSort?.() ? SORT_FILES * this.#log.files.fileBytes : 0
-      this.#gate.measured(space, FREE_BYTES_MIN + missingBytes, sortBytes)
+      this.#gate.measured(space, FREE_BYTES_MIN + missingBytes, this.#sortBytes?.())
       if (space.freeBytes < FREE_BYTES_MIN) this.#refuse(space.dir)
       if (this.#isGrowthInDoubt && this.#gate.refusal === undefined) {
         this.#growthRefusal = growthProblem(this.#log, FREE_BYTES_MIN + missingBytes)
@@ -317,18 +344,39 @@ export class DiskWatch {
       if (this.refusal === undefined && this.#reserve.sizeBytes === 0)
         this.#reserve.take(reserveBytesOf(this.#measure()))
       this.#keepStartReserve(0)
+      this.#keepPart(this.journalReserve, this.#ownedBytes, SOME_BYTES_MIN)
+      if (this.#freeBytes >= FREE_BYTES_MIN + this.#ownedBytes) this.#allocateLog()
     })
   }
 
-  /** @param freeBytesMin with less free space, the reserve stays as it is */
+  get #ownedBytes(): number {
+    const pages = Math.ceil(reserveBytesOf({ totalBytes: this.#totalBytes, freeBytes: 0 }) / 2 / PAGE_BYTES)
+    return Math.min(OWNED_BYTES_MAX, Math.max(pages, OWNED_PAGES_MIN) * PAGE_BYTES)
+  }
+
+  /** A busy log uses these blocks up between two checks, so this writes at most their size per second. */
+  #allocateLog(): void {
+    const isUseful = this.#ownedBytes > OWNED_BYTES_MIN && this.#log.files.fileBytes >= OWNED_BYTES_MAX
+    if (isUseful && !this.#isGrowthInDoubt && !this.#areFilesInDoubt && this.#ownsBlocks?.())
+      allocateAhead(this.#log, this.#ownedBytes)
+  }
+
   #keepStartReserve(freeBytesMin: number): void {
-    const { sizeBytes } = this.#startReserve
-    if (sizeBytes >= START_BYTES_MAX || this.#areFilesInDoubt || this.#isGrowthInDoubt) return
+    this.#keepPart(this.#startReserve, START_BYTES_MAX, freeBytesMin)
+  }
+
+  /**
+   * Enlarges a reserve, to at most half of the free space.
+   * @param freeBytesMin with less free space, the reserve stays as it is
+   */
+  #keepPart(reserve: ReserveFile, bytesMax: number, freeBytesMin: number): void {
+    const { sizeBytes } = reserve
+    if (sizeBytes >= bytesMax || this.#areFilesInDoubt || this.#isGrowthInDoubt) return
     const space = spaceOf(this.#host.disk, this.#settings.rootDir)
     if (space.freeBytes < freeBytesMin) return
     const halfBytes = Math.floor(space.freeBytes / 2 / PAGE_BYTES) * PAGE_BYTES
-    const bytes = Math.min(halfBytes, reserveBytesOf(space), START_BYTES_MAX)
-    if (bytes > sizeBytes) this.#startReserve.take(bytes)
+    const bytes = Math.min(halfBytes, reserveBytesOf(space), bytesMax)
+    if (bytes > sizeBytes) reserve.take(bytes)
   }
 
   #reserving(take: () => void): void {

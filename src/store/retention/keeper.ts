@@ -17,8 +17,6 @@ export interface Keeper {
   readonly hasRules: boolean
   /** Whether some records die only by further appends, so that the disk must not fill completely. */
   readonly needsSpareSpace: boolean
-  /** Names the largest topics, as of the last `liveBytes`. Empty if there are none. */
-  readonly largestTopics: string
   /** Applies the retention of all topics now. */
   moveStarts(): Promise<void>
   /**

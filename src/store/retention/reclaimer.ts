@@ -64,6 +64,10 @@ type Outcome = 'freed' | 'held' | 'growing' | 'exhausted'
 
 /** Frees the space of dead records that share files with live ones (docs/internals/store.md#reclaiming-space). */
 export class Reclaimer {
+  /** See `planWayOut`. */
+  sortsEarly = false
+  /** Size of the live records in the log, as of the last step. */
+  liveLogBytes = 0
   readonly #parts: ReclaimerParts
   /** Dead bytes that a rewrite has left in a segment, as in a partly deleted batch. Undefined until the next survey. */
   readonly #leftBytes = new WeakMap<Segment, number | undefined>()
@@ -97,7 +101,10 @@ export class Reclaimer {
   get keeper(): Keeper | undefined {
     const { deletions, keeper, settings } = this.#parts.store
     const hasDeleted = deletions.all.size > 0 && settings.retention.freesDeletedTopics !== false
-    return keeper?.canSort && (this.#hasSorted || hasDeleted || keeper.hasRules) ? keeper : undefined
+    const isEarly = this.sortsEarly && this.#parts.store.log.files.fileCount > 1
+    return keeper?.canSort && (this.#hasSorted || hasDeleted || isEarly || keeper.hasRules)
+      ? keeper
+      : undefined
   }
 
   get #hasSorted(): boolean {
@@ -241,6 +248,7 @@ export class Reclaimer {
     const basis = await this.#basis(keeper, expiredEnd, false)
     if (basis.survey.dead.length > 0) return new ReclaimStep(basis).drop().then(() => 'freed')
     const state = this.#stateOf(basis, pressure, measured !== 'none')
+    this.liveLogBytes = state.log.liveBytes
     const plan = planReclaim(state)
     const sorts = (plan.sorts && log.files.fileCount > 1) || this.#tierSpace.isSortDue(pressure)
     const sorted = sorts ? await this.#attemptSort(basis, measured !== 'none') : 'exhausted'
@@ -339,7 +347,7 @@ export class Reclaimer {
         segment,
         ...this.#usageOf(segment, bytes),
       })),
-      isTight: isFilling && rules.hasProtected && spareBytes < 2 * fileBytes,
+      isTight: this.sortsEarly || (isFilling && rules.hasProtected && spareBytes < 2 * fileBytes),
     }
   }
 

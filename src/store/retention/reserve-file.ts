@@ -1,5 +1,6 @@
 import type { Disk } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
 import { writeAll } from '../files/file-sequence.ts'
 
 /** Shared, because each large buffer brings a full garbage collection closer. Nothing writes to it. */
@@ -18,6 +19,33 @@ export const START_RESERVE_FILE = new StoreFile('ternmq/reserve-start', {
   repairedFrom: 'scratch',
   backup: 'leftOut',
 })
+
+export const JOURNAL_RESERVE_FILE = new StoreFile('ternmq/reserve-journal', {
+  about: 'blocks for offsets. On a full disk, it becomes the journal of the tables',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
+  backup: 'leftOut',
+})
+
+/**
+ * Allocates the blocks after the end of a log, within its file, so that no other program can take them. Nothing else
+ * may have bytes there.
+ * @throws the disk's error
+ */
+export function allocateAhead(log: CommitLog, bytes: number): void {
+  const { allocatedEnd, end, files } = log
+  if (!files.has(end) || log.isSuspect || allocatedEnd - end > bytes / 2) return
+  const start = files.startOf(end)
+  const [from, to] = [Math.max(end, allocatedEnd), Math.min(end + bytes, start + files.fileBytes)]
+  if (from >= to) return
+  writeAll(files.fileAt(start), zerosOf(to - from), from - start)
+  log.allocatedEnd = to
+}
+
+function zerosOf(bytes: number): Buffer {
+  if (zeros.length < bytes) zeros = Buffer.alloc(bytes)
+  return zeros.subarray(0, bytes)
+}
 
 /**
  * The reserve for the lock and the first files of a start. Checkpoints can use up the one for metadata, so
@@ -58,8 +86,7 @@ export class ReserveFile {
   take(sizeBytes: number): void {
     const file = this.#disk.openSync(this.#path, 'create')
     try {
-      if (zeros.length < sizeBytes) zeros = Buffer.alloc(sizeBytes)
-      writeAll(file, zeros.subarray(0, sizeBytes), 0)
+      writeAll(file, zerosOf(sizeBytes), 0)
       this.#sizeBytes = sizeBytes
     } catch (error) {
       this.#sizeBytes = 0
@@ -68,6 +95,15 @@ export class ReserveFile {
     } finally {
       file.closeSync()
     }
+  }
+
+  /**
+   * Gives the file to another user. Unlike after `release`, its blocks are never free.
+   * @throws the disk's error
+   */
+  moveTo(path: string): void {
+    this.#disk.renameSync(this.#path, path)
+    this.#sizeBytes = 0
   }
 
   /**

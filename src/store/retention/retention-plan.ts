@@ -125,7 +125,7 @@ export class DiskGate {
         usedRatio > warningRatio ? `more than ${percent(warningRatio)}` : `must fall below ${percent(limit)}`
       this.refusal = `the disk of ${space.dir} is ${percent(usedRatio)} % full, ${rule} % (diskSpaceWarningLevelRatio)`
     } else if (space.freeBytes < sortBytes)
-      this.refusal = `the disk of ${space.dir} needs its last ${Math.ceil(sortBytes / 2 ** 20)} MiB to sort the log for the bucket`
+      this.refusal = `the disk of ${space.dir} needs its last ${Math.ceil(sortBytes / 2 ** 20)} MiB to sort the log`
     else this.refusal = this.#fullDir === undefined ? undefined : fullText(this.#fullDir)
   }
 }

@@ -19,6 +19,7 @@ import {
   usedRatioOf,
 } from './retention-plan.ts'
 import { type SortedFile, sortedFilesOf } from './sorted-files.ts'
+import { planWayOut } from './way-out-plan.ts'
 
 const INTERVAL_MS = 10_000
 
@@ -31,14 +32,28 @@ const INDEX_PART = 1 / 8
 /** Dead bytes that an index file may keep, as a share of a log file. */
 const DEAD_INDEX_PART = 1 / 4
 
+/** Space for sorting records, as a multiple of their size. */
+const SORT_FACTOR = 1.5
+
 const LARGE_FILE_TEXT =
   'One log file does not fit, so no retention can free space. Add space, or begin a new store with a smaller mappedFileSizeCommitLog'
+
+/** Finds out what fills the disk. The broker implements it. */
+export interface HolderSurvey {
+  /** Sentences that any client may see. Empty before the first `update`. */
+  readonly advice: string
+  /** @throws the disk's error */
+  update(): Promise<void>
+}
 
 interface Parts extends ReclaimerParts {
   readonly store: ReclaimedStore &
     TimedStore & {
       waitingFrom(minOffset: number, isForced: boolean): Promise<number>
+      readonly holders: HolderSurvey | undefined
     }
+  /** Ends the newest log file, unless the log cannot be written. */
+  readonly endFile: () => void
   readonly recordAges: RecordAges
   /** Called before log files are deleted, with the first offset that is kept. */
   readonly beforeDeletion: (minOffset: number) => void
@@ -80,6 +95,8 @@ export class Retention {
   #seenEnd = 0
   #hasFreed = false
   #isFileTooLarge = false
+  /** Whether the disk was so full at the last check that messages are refused. */
+  #isRefusing = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -108,14 +125,21 @@ export class Retention {
     return this.#ages.timeBefore(retentionMs)
   }
 
+  /** Free space that sends must leave, because no log file could be freed without it. */
+  get sortBytes(): number {
+    const { fileBytes, fileCount } = this.#log.files
+    if (this.#parts.store.isTiered) return SORT_FACTOR * fileBytes
+    const isDue = this.#reclaimer.sortsEarly && fileCount > 1 && this.#mayEndFile
+    return isDue ? SORT_FACTOR * Math.min(fileBytes, this.#reclaimer.liveLogBytes) : 0
+  }
+
   /** What an operator can do about a full disk, to be added to its refusal. */
   get advice(): string {
     if (this.#isFileTooLarge) return `. ${LARGE_FILE_TEXT}`
-    const { keeper, tier } = this.#parts.store
+    const { holders, tier } = this.#parts.store
     if (tier?.problem) return `. Its messages cannot be uploaded: ${tier.problem}`
     const waiting = tier ? '. Uploads to the bucket free space: see ternmq doctor' : ''
-    const names = keeper?.hasRules ? keeper.largestTopics : ''
-    return waiting + (names && `. The largest topics are ${names}: lower their retention, or add space`)
+    return waiting + (holders?.advice ? `. ${holders.advice}` : '')
   }
 
   start(): void {
@@ -137,13 +161,36 @@ export class Retention {
     return this.#parts.store.deletesForSpace && usedRatio > this.#settings.retention.cleanForciblyRatio
   }
 
+  /** Whether the newest log file may end early. A replica would store its unused rest as zeros. */
+  get #mayEndFile(): boolean {
+    const { copyRule, deletesForSpace, keeper } = this.#parts.store
+    const isAlone =
+      !copyRule || (!copyRule.isRevocable && (copyRule.sortableEnd?.(false) ?? 0) > this.#log.end)
+    return isAlone && !deletesForSpace && keeper?.canSort === true
+  }
+
+  #keepWayOut(): void {
+    const { deletesForSpace } = this.#parts.store
+    const { end, files } = this.#log
+    const { fileBytes, fileCount } = files
+    const space = logSpaceOf(this.#host.disk, this.#settings)
+    const state = { space, fileBytes, fileCount, newestBytes: end % fileBytes, isRefusing: this.#isRefusing }
+    const { endsFile, sorts } = planWayOut(state, this.#settings.retention)
+    this.#reclaimer.sortsEarly = sorts && !deletesForSpace
+    if (endsFile && this.#mayEndFile) this.#parts.endFile()
+  }
+
   /** The newest log file is never freed, so it must be able to end. */
   #checkFileSize(space: DiskSpace): void {
     const { end, files, minOffset } = this.#log
     const ownBytes = end - minOffset + this.#parts.store.segments.bytes
     const usableBytes = Math.round(bytesBelow(space, this.#settings.retention.warningRatio)) + ownBytes
     const isTooLarge =
-      files.fileCount <= 1 && usableBytes > 0 && usableBytes < files.fileBytes && space.totalBytes > 0
+      files.fileCount <= 1 &&
+      usableBytes > 0 &&
+      usableBytes < files.fileBytes &&
+      space.totalBytes > 0 &&
+      !this.#mayEndFile
     if (isTooLarge && !this.#isFileTooLarge)
       this.#host.log.warn(
         { fileBytes: files.fileBytes, usableBytes },
@@ -153,11 +200,14 @@ export class Retention {
   }
 
   /** Called each second. A busy topic can fill a disk between two periodic runs. */
-  measured(freeBytes: number): void {
+  measured(freeBytes: number, isRefusing: boolean): void {
     const { end, files } = this.#log
     const hasGrown = end - this.#seenEnd > GROWTH_PART * Math.min(files.fileBytes, freeBytes)
     const isDue = hasGrown || (this.needsSpace && this.#hasFreed)
-    if (isDue && this.#timer && this.#reclaimer.keeper) this.hurry()
+    const isWatched = this.#reclaimer.keeper !== undefined || !this.#parts.store.deletesForSpace
+    // the refusal should soon name the holders
+    if ((isDue && this.#timer && isWatched) || (isRefusing && !this.#isRefusing)) this.hurry()
+    this.#isRefusing = isRefusing
     // the run under way can be waiting for a bucket that does not respond
     if (!this.#timer && this.#parts.store.tier?.isOn && !this.#isStopped)
       this.#reclaimer
@@ -224,15 +274,21 @@ export class Retention {
     const { minOffset } = this.#log
     if (store.keeper?.hasRules || this.#isFileTooLarge)
       this.#checkFileSize(logSpaceOf(this.#host.disk, this.#settings))
-    if (store.keeper?.hasRules && (isAsked || this.#reclaimer.pressure() !== 'none')) {
-      await store.keeper.moveStarts()
-      // for `advice`
-      if (!store.keeper.canSort) await store.keeper.liveBytes()
-    }
+    this.#keepWayOut()
+    const isFilling = this.#isRefusing || this.#reclaimer.pressure() !== 'none'
+    if (store.keeper?.hasRules && (isAsked || isFilling)) await store.keeper.moveStarts()
+    if (isFilling) await this.#findHolders()
     const { keeper } = this.#reclaimer
     if (keeper) return this.#runWith(keeper, isAsked)
     await this.#expire({ isAsked, mayForce: true })
     return this.#tidy(minOffset)
+  }
+
+  async #findHolders(): Promise<void> {
+    await this.#parts.store.holders?.update().catch((error) => {
+      if (!this.#isStopped)
+        this.#host.log.warn({ error: messageOf(error) }, 'could not find out what fills the disk')
+    })
   }
 
   async #runWith(keeper: Keeper, isAsked: boolean): Promise<number> {

@@ -6,6 +6,7 @@ import type { Endpoint, Logger } from '#ternmq/base/host.ts'
 import { endpointText } from '#ternmq/base/written/address.ts'
 import { draw } from '../draw.ts'
 import type { World } from '../machine/machine.ts'
+import { fillDisk } from '../machine/machine-faults.ts'
 import { SimulationClock } from '../machine/simulation-clock.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
@@ -423,13 +424,11 @@ export class ClusterSchedule {
   }
 
   #fillDisk(): void {
-    const { disk } = this.#broker
-    const { totalBytes, freeBytes } = disk.space('/store')
-    disk.capacityBytes = totalBytes - freeBytes + below(this.#random, 20) * 4096
+    const free = fillDisk(this.#broker, below(this.#random, 20))
     this.#stage.isDiskFull = true
     this.#ends.push(() => {
       this.#stage.isDiskFull = false
-      disk.capacityBytes = CAPACITY_BYTES
+      free()
     })
   }
 

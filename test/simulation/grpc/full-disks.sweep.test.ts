@@ -142,3 +142,51 @@ describe('5.x consumers continue while sends are refused, and leave the space of
       await site.clock.advanceUntilSettled(fillAndDrain(site, isLeaderFull), 120_000)
     })
 })
+
+describe('an acknowledgement that was confirmed survives a kill', () => {
+  const bodies = Array.from({ length: 30 }, (_, index) => `m${index}`)
+  for (const [name, fill] of [
+    ['if pops are no longer recorded', (site: Site) => leaveFree(site.machines, 4 * MIB)],
+    [
+      'if another program takes each free block',
+      (site: Site) => {
+        for (const { disk } of site.machines) disk.hasGreedyProgram = true
+      },
+    ],
+  ] as const)
+    it(name, async () => {
+      const site = new Site(1)
+      const link = site.newLink()
+      const ack = async (held: Message): Promise<void> => {
+        const entries = [{ receiptHandle: held.systemProperties?.receiptHandle }]
+        assert.equal((await link.call('AckMessage', { group: { name: 'g' }, topic, entries })).code, Code.OK)
+      }
+      const take = async (): Promise<Message[]> => {
+        const { responses } = await link.call(
+          'ReceiveMessage',
+          receiveRequest('g', topic.name, { batchSize: 10, invisibleDuration: timeOf(60_000) }),
+        )
+        return responses.flatMap((response) => response.message ?? [])
+      }
+      const run = async (): Promise<void> => {
+        await link.pause(5000)
+        await link.call('QueryRoute', { topic })
+        await link.call('SendMessage', { messages: bodies.map((body) => message(topic.name, body)) })
+        const early = await take()
+        await link.pause(2000)
+        fill(site)
+        await link.pause(12_000)
+        assert.ok(site.leader?.store.isSpareSpaceLow)
+        const [second, third] = [await take(), await take()]
+        // one message of each pop stays open
+        const open = [early.pop(), second.shift(), third.pop()].flatMap((each) => each ?? [])
+        for (const held of [...early, ...second.reverse(), ...third]) await ack(held)
+        for (const machine of site.machines) machine.crash('kill')
+        await link.pause(70_000)
+        const again = [...(await take()), ...(await take()), ...(await take())]
+        assert.equal(open.length, 3)
+        assert.deepEqual(bodiesOf(again).sort(), bodiesOf(open).sort())
+      }
+      await site.clock.advanceUntilSettled(run(), 300_000)
+    })
+})

@@ -44,13 +44,8 @@ export function beginFault(fault: MachineFault, machine: Machine, random: Random
       return disk.fail(some(below(random, 3) === 0 ? 'create' : 'write'), 'EIO')
     case 'shortWrite':
       return disk.shorten(some('write'), below(random, 400))
-    case 'fullDisk': {
-      const { totalBytes, freeBytes } = disk.space('/')
-      disk.capacityBytes = totalBytes - freeBytes + below(random, 12) * 4096
-      return () => {
-        disk.capacityBytes = machine.capacityBytes
-      }
-    }
+    case 'fullDisk':
+      return fillDisk(machine, below(random, 12))
     case 'slowDisk': {
       const slowMs = 10 + below(random, below(random, 4) === 0 ? 4000 : 400)
       return disk.slowDown(
@@ -62,5 +57,24 @@ export function beginFault(fault: MachineFault, machine: Machine, random: Random
     case 'wallJump':
       clock.setAhead(clock.aheadMs + (below(random, 2) === 0 ? -HOUR_MS : below(random, 400) * 24 * HOUR_MS))
       return nothing
+  }
+}
+
+/**
+ * Lets another program fill a disk. It takes each free block, or leaves 7 % of the disk, or a few pages.
+ * @param way a random number from 0 on
+ * @returns a function that frees the space
+ */
+export function fillDisk({ capacityBytes, disk }: Machine, way: number): () => void {
+  const space = disk.space.bind(disk)
+  const { totalBytes, freeBytes } = space('/')
+  const leftBytes = Math.floor(0.07 * totalBytes)
+  if (way % 4 === 0) disk.hasGreedyProgram = true
+  else if (way % 4 === 1)
+    disk.space = (path) => ({ totalBytes, freeBytes: Math.min(space(path).freeBytes, leftBytes) })
+  else disk.capacityBytes = totalBytes - freeBytes + way * 4096
+  return () => {
+    Object.assign(disk, { capacityBytes, hasGreedyProgram: false })
+    Reflect.deleteProperty(disk, 'space')
   }
 }

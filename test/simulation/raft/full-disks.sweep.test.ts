@@ -89,7 +89,7 @@ describe('a Raft group with small disks', () => {
     const stage = await Stage.start(-1)
     while (stage.leader.refusal === undefined) await stage.click()
     await stage.clock.advance(15_000)
-    assert.match(stage.leader.refusal ?? '', /largest topics are clicks/)
+    assert.match(stage.leader.refusal ?? '', /messages: topic clicks/)
     assert.equal(stage.copiesOf('clicks'), 3)
     stage.keep('clicks', 1000)
     await stage.until(

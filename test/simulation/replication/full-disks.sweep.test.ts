@@ -64,7 +64,7 @@ describe('a master and a slave with small disks', () => {
       const { broker, caughtUp, click, copiesOf, keep, scene } = await startPair(-1, slaveBytes)
       while (broker.refusal === undefined) await click()
       await scene.clock.advance(15_000)
-      assert.match(broker.refusal ?? '', /largest topics are clicks/)
+      assert.match(broker.refusal ?? '', /messages: topic clicks/)
       assert.equal(copiesOf('clicks'), 2)
       keep('clicks', 1000)
       await scene.until(() => broker.refusal === undefined)

@@ -99,6 +99,11 @@ export class FaultyDisk implements Disk {
     this.#live.capacityBytes = capacityBytes
   }
 
+  /** See `MemoryDisk.hasGreedyProgram`. A copy of the disk has none. */
+  set hasGreedyProgram(hasOne: boolean) {
+    this.#live.hasGreedyProgram = hasOne
+  }
+
   /**
    * Simulates a process crash in the op with this index: it and every later call throw
    * `CrashError`. `share` is the part of the op that takes effect first: 0 nothing, 1 all of it.

@@ -102,7 +102,8 @@ export class PageImage {
     let end = position
     for (const [index, { bytes }] of this.#pages) {
       const start = index * PAGE_BYTES
-      if (start + PAGE_BYTES > end) end = Math.max(end, start + lengthOfData(bytes))
+      const length = start + PAGE_BYTES > end && bytes !== ZERO_PAGE.bytes ? lengthOfData(bytes) : 0
+      if (length > 0) end = Math.max(end, start + length)
     }
     return end
   }

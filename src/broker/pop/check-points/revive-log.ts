@@ -69,11 +69,12 @@ export class ReviveLog {
 
   /**
    * Records the open messages of a check point.
+   * @param isUrgent whether it may use the last space of a full disk, as acks do
    * @throws MqError notWritable, busy
    */
-  putPoint(point: PopCheckPoint, done: Recorded): void {
+  putPoint(point: PopCheckPoint, done: Recorded, isUrgent = false): void {
     if (this.#owed.size > 0) this.#putOwed()
-    this.#putPoint(point, done)
+    this.#putPoint(point, done, isUrgent)
   }
 
   /** Like `putPoint`, but repeats a failed write before any later check point, which would hide this one from `LostPops`. */
@@ -93,10 +94,10 @@ export class ReviveLog {
     }
   }
 
-  #putPoint(point: PopCheckPoint, done: Recorded): void {
+  #putPoint(point: PopCheckPoint, done: Recorded, isUrgent = false): void {
     const { invisibleMs, openOffsets: queueOffsets } = point
     const body = encodePopCheckPoint({ ...placeOf(point), queueOffsets, invisibleMs }, this.#brokerName)
-    this.#append({ tag: PopTag.CHECK_POINT, body, dueMs: point.dueMs }, done)
+    this.#append({ tag: PopTag.CHECK_POINT, body, dueMs: point.dueMs }, done, isUrgent)
   }
 
   /**
@@ -152,7 +153,7 @@ export class ReviveLog {
       const body = encodePopAck({ ...placeOf(point), queueOffsets }, this.#brokerName)
       const tag = queueOffsets.length > 1 ? PopTag.BATCH_ACK : PopTag.ACK
       try {
-        this.#append({ tag, body, dueMs: point.dueMs }, onRecorded)
+        this.#append({ tag, body, dueMs: point.dueMs }, onRecorded, true)
       } catch (error) {
         if (!(error instanceof MqError)) throw error
         onRecorded(false, -1)
@@ -160,7 +161,7 @@ export class ReviveLog {
     }
   }
 
-  #append(record: { tag: string; body: Buffer; dueMs: number }, done: Recorded): void {
+  #append(record: { tag: string; body: Buffer; dueMs: number }, done: Recorded, isUrgent: boolean): void {
     const { tag, body, dueMs } = record
     const draft = this.#draft
     draft.queue = this.queue(0)
@@ -176,7 +177,8 @@ export class ReviveLog {
     )
     draft.propertiesEnd = draft.properties.length
     draft.tagsCode = javaHashCode(tag)
-    this.#store.appendForPop(draft, new RecordWaiter(done), 0)
+    if (isUrgent && this.#store.refusal !== undefined) this.#store.appendEnding(draft, new RecordWaiter(done))
+    else this.#store.appendForPop(draft, new RecordWaiter(done), 0)
   }
 }
 

@@ -302,8 +302,30 @@ describe('pops on a nearly full disk', () => {
     const stage = await Stage.open('abcd', 'none')
     await stage.ack(await stage.one())
     await stage.one()
-    assert.equal(await stage.drain(), 'cd')
     assert.equal(await stage.restarted().drain(), 'bcd')
+  })
+
+  it('confirm an ack only when it is stored, although an earlier message stays open', async () => {
+    const stage = await Stage.open('abc', 'none')
+    const { broker, clock } = stage.test
+    await stage.one()
+    const results: boolean[] = []
+    broker.pops.acks.ack(await stage.one(), (isStored) => results.push(isStored))
+    await clock.advance(1000)
+    assert.deepEqual(results, [])
+    await clock.advanceUntil(() => results.length > 0, 2000)
+    assert.deepEqual(results, [true])
+    assert.equal(await stage.restarted().drain(), 'ac')
+  })
+
+  it('refuse an ack that cannot be stored', async () => {
+    const stage = await Stage.open('ab', 'none')
+    await stage.one()
+    stage.disk.fail(({ kind, path }) => kind === 'write' && path.includes('commitlog'), 'ENOSPC')
+    const results: boolean[] = []
+    stage.test.broker.pops.acks.ack(await stage.one(), (isStored) => results.push(isStored))
+    await stage.test.clock.advance(3000)
+    assert.deepEqual(results, [false])
   })
 
   it('retry messages while there is space for that', async () => {
@@ -383,8 +405,9 @@ describe('pops on a nearly full disk', () => {
       const steps = [
         pop,
         pop,
+        // an ack can still wait for its confirmation
         async (message = pick(held)) =>
-          isHeld(message) && (await stage.ack(message)) && acked.push(message.body),
+          isHeld(message) && (await stage.ack(message)) !== false && acked.push(message.body),
         (message = pick(held)) =>
           isHeld(message) &&
           stage.change(message, 2000).catch((error) => assert.equal(error.kind, 'notWritable')),

@@ -7,6 +7,16 @@ import type { PopCheckPoint, PopPlace } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
 import type { ReviveLog } from './revive-log.ts'
 
+/** Ticks for which an ack waits for earlier ones: until these are recorded, until that may use the last space, and until it fails. */
+const WAITS = { record: 2, urgent: 15, fail: 25 } as const
+
+interface WaitingAck {
+  readonly queue: PopPlace
+  readonly queueOffset: number
+  readonly done: (isStored: boolean) => void
+  ticks: number
+}
+
 interface Parts {
   readonly store: MessageStore
   readonly log: Logger
@@ -18,8 +28,8 @@ interface Parts {
 }
 
 /**
- * Check points that stay in memory while the disk is nearly full. The group's offset waits for them, so a restart
- * repeats messages, but loses none (docs/decisions/0050-pops-without-records.md). It also waits for repeated pops.
+ * Check points that stay in memory while the disk is nearly full. The group's offset waits for them, and an ack is
+ * confirmed when the offset has passed it (docs/decisions/0050-pops-without-records.md). It also waits for repeated pops.
  */
 export class UnloggedPops {
   readonly #parts: Parts
@@ -28,7 +38,10 @@ export class UnloggedPops {
   readonly #logEnds = new Map<PopCheckPoint, number>()
   /** Check points of `holdIfRepeated`, with the log offset that must become durable. */
   readonly #repeated = new Map<PopCheckPoint, number>()
-  readonly #acks: ((isStored: boolean) => void)[] = []
+  /** The first message of a check point for which the offset waits. Default: its start. */
+  readonly #firsts = new WeakMap<PopCheckPoint, number>()
+  #acks: WaitingAck[] = []
+  #willConfirm = false
   #wasLow = false
 
   constructor(parts: Parts) {
@@ -36,7 +49,12 @@ export class UnloggedPops {
   }
 
   get isEmpty(): boolean {
-    return this.#points.size === 0 && this.#logEnds.size === 0 && this.#repeated.size === 0
+    return (
+      this.#points.size === 0 &&
+      this.#logEnds.size === 0 &&
+      this.#repeated.size === 0 &&
+      this.#acks.length === 0
+    )
   }
 
   /** @returns false if the check points of this pop belong in the revive log */
@@ -59,14 +77,26 @@ export class UnloggedPops {
   }
 
   /**
-   * Ends a settled message, and calls back when the offsets have moved as far as they can.
+   * Ends a settled message, and calls back when the group's offset has passed it.
    * @returns false if that needs a record
    */
   settle(point: PopCheckPoint, queueOffset: number, done?: (isStored: boolean) => void): boolean {
     if (!this.#points.has(point)) return false
     this.#parts.inFlight.settled(point, queueOffset)
-    if (done && this.#acks.push(done) === 1) this.#parts.addWork(this.#confirm)
+    if (done) this.#wait(point, queueOffset, done)
     return true
+  }
+
+  /** Calls back when a start would use the recorded ack of a message. It ignores those from the group's offset on. */
+  whenPassed(point: PopCheckPoint, queueOffset: number, done: WaitingAck['done']): void {
+    if (this.#logEnds.has(point) || this.#points.size > 0) this.#wait(point, queueOffset, done)
+    else done(true)
+  }
+
+  #wait({ queue }: PopCheckPoint, queueOffset: number, done: WaitingAck['done']): void {
+    this.#acks.push({ queue, queueOffset, done, ticks: 0 })
+    if (!this.#willConfirm) this.#parts.addWork(this.#confirm)
+    this.#willConfirm = true
   }
 
   /** Called when a retry or a dead letter of a check point was appended. */
@@ -88,13 +118,23 @@ export class UnloggedPops {
 
   tick(): void {
     if (this.isEmpty) return
-    this.#recordIfPossible()
-    this.moveOffsets()
+    for (const ack of this.#acks) ack.ticks++
+    this.#recordIfPossible(this.#acks[0]?.ticks)
+    this.#confirm()
   }
 
   readonly #confirm = (): void => {
+    const { metadata } = this.#parts
+    const acks = this.#acks
+    this.#acks = []
+    this.#willConfirm = false
     this.moveOffsets()
-    for (const done of this.#acks.splice(0)) this.#parts.metadata.whenFlushed(done, true)
+    for (const ack of acks) {
+      const { offsets, queueId } = ack.queue
+      const isPassed = offsets.isDeleted || (offsets.get(queueId) ?? 0) > ack.queueOffset
+      if (isPassed || ack.ticks >= WAITS.fail) metadata.whenFlushed(ack.done, isPassed && metadata.hasRoom)
+      else this.#acks.push(ack)
+    }
   }
 
   /** Moves the offsets of the groups up to the check points that a restart could lose. */
@@ -110,9 +150,18 @@ export class UnloggedPops {
       this.#release(this.#repeated, point, log.durableEnd)
       const first = firsts.get(point.queue) ?? Number.POSITIVE_INFINITY
       const isNeeded = this.#points.has(point) || this.#logEnds.has(point) || this.#repeated.has(point)
-      firsts.set(point.queue, isNeeded ? Math.min(first, point.startOffset) : first)
+      firsts.set(point.queue, isNeeded ? Math.min(first, this.#firstOf(point)) : first)
     }
     for (const [queue, first] of firsts) if (!queue.offsets.isDeleted) queue.commitUpTo(first)
+  }
+
+  /** Settled messages can be passed, unless their retries or dead letters are not durable yet. */
+  #firstOf(point: PopCheckPoint): number {
+    const { queue, queueOffsets, startOffset } = point
+    const isFree = !this.#logEnds.has(point) && !this.#repeated.has(point)
+    const first = isFree ? queueOffsets.find((offset) => queue.holders.get(offset) === point) : undefined
+    if (first !== undefined && first !== queueOffsets[0]) this.#firsts.set(point, first)
+    return this.#firsts.get(point) ?? startOffset
   }
 
   #release(logEnds: Map<PopCheckPoint, number>, point: PopCheckPoint, safeEnd: number): void {
@@ -121,31 +170,38 @@ export class UnloggedPops {
   }
 
   /** In the order of their offsets, and before any later pop: `LostPops` takes what records leave out as settled. */
-  #recordIfPossible(): void {
+  #recordIfPossible(waitedTicks = 0): void {
     const { log, store } = this.#parts
     const isLow = store.isSpareSpaceLow
     if (isLow && !this.#wasLow)
-      log.warn({}, 'pops are no longer recorded, as the disk is nearly full. A restart can repeat messages')
+      log.warn(
+        {},
+        'pops are no longer recorded, as the disk is nearly full. A restart can repeat unacknowledged messages',
+      )
     this.#wasLow = isLow
-    if (isLow || this.#points.size === 0) return
+    if ((isLow && waitedTicks < WAITS.record) || this.#points.size === 0) return
     const points = [...this.#points].sort((one, other) => one.startOffset - other.startOffset)
     // the message of a retry that is being written can become open again
     if (points.some(({ isPending }) => isPending)) return
     try {
-      for (const point of points) this.#record(point)
+      for (const point of points) this.#record(point, waitedTicks >= WAITS.urgent)
     } catch (error) {
       // the others stay in memory until the log accepts them
       if (!(error instanceof MqError)) throw error
     }
   }
 
-  #record(point: PopCheckPoint): void {
+  #record(point: PopCheckPoint, isUrgent: boolean): void {
     const { inFlight, reviveLog, store } = this.#parts
     if (!point.isClosed)
-      reviveLog.putPoint(point, (isStored, reviveOffset) => {
-        if (isStored) inFlight.recorded(point, reviveOffset)
-        else this.#points.add(point)
-      })
+      reviveLog.putPoint(
+        point,
+        (isStored, reviveOffset) => {
+          if (isStored) inFlight.recorded(point, reviveOffset)
+          else this.#points.add(point)
+        },
+        isUrgent,
+      )
     this.#logEnds.set(point, store.log.end)
     this.#points.delete(point)
   }

@@ -81,6 +81,11 @@ export class Queue {
     this.shape = shape
   }
 
+  /** Of the bodies of its messages, with those in flight. */
+  get bytes(): number {
+    return this.lists().reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
   /** The highest level first. */
   lists(): readonly MessageList[] {
     return this.#lists instanceof MessageList ? [this.#lists] : (this.#lists ?? [])

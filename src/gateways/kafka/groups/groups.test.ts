@@ -2,12 +2,14 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { testAccess } from '../../../access/test-kit/test-access.ts'
 import type { Principal } from '../../../auth/authority.ts'
+import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
+import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { ConsumeProgress } from '../../../broker/admin/consume-progress.ts'
 import { OffsetReset } from '../../../broker/admin/offset-reset.ts'
 import { RESTORED_FILE } from '../../../broker/replication/log-takeover.ts'
 import { GroupReports } from '../../../broker/reports/group-reports.ts'
-import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
+import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { TestPops } from '../../../broker/test-kit/test-pops.ts'
 import type { GroupReport } from '../../../protocol/body/reports.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
@@ -116,6 +118,27 @@ describe('groups of Kafka clients', () => {
     const topics = [{ name: TOPIC, partitions: [{ partition: 0, offset: 3, metadata: 'm' }] }]
     await kafka.ask(OffsetCommit, { groupId, ...(await join(kafka, 0)), topics }, 1)
     assert.deepEqual(await committed(kafka), [3, 'm'])
+  })
+
+  it('confirm only commits that survive a kill, while another program takes each free block', async (t) => {
+    const clock = new VirtualClock(TEST_START_MS)
+    const disk = new FaultyDisk({ clock, capacityBytes: 32 * 1024 * 1024 })
+    const kafka = await open(t, { host: testHost(disk, clock) })
+    await clock.advance(2000)
+    disk.hasGreedyProgram = true
+    const metadataOf = (count: number): string => String(count).padEnd(1000)
+    let count = 0
+    for (; count < 100 && (await commit(kafka, OUTSIDER, 3, metadataOf(count))) === ErrorCode.NONE; count++)
+      await clock.advance(700)
+    assert.ok(count > 40, `only ${count} commits`)
+    assert.equal(await commit(kafka, OUTSIDER, 4), ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    const next = await TestKafka.open(t, {
+      host: testHost(disk.copy(), new VirtualClock(clock.nowMs())),
+    })
+    assert.deepEqual(await committed(next), [3, metadataOf(count - 1)])
+    disk.hasGreedyProgram = false
+    await clock.advance(2000)
+    assert.equal(await commit(kafka, OUTSIDER, 4), ErrorCode.NONE)
   })
 
   it('keep a reset to the offset -2, which is the start for RocketMQ', async (t) => {

@@ -47,6 +47,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
       if (topic?.name !== each.topic) topic = meantTopic(parts, each)
       const queue = { topic: each.topic, queueId: topic?.queueOf(each.partition) ?? -1 }
       if (queue.queueId < 0) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      if (!parts.broker.canStoreOffsets) return ErrorCode.COORDINATOR_NOT_AVAILABLE
       parts.state.kafkaOffsets.commit(group, queue, each)
       parts.state.offsetReplaced(group, queue)
       return ErrorCode.NONE

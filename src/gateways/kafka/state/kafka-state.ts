@@ -1,6 +1,6 @@
 import { SparseLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
-import type { BrokerFeature, Takeover } from '../../../broker/lifecycle/broker-feature.ts'
+import type { BrokerFeature, SpaceHolder, Takeover } from '../../../broker/lifecycle/broker-feature.ts'
 import type { StoredTable } from '../../../broker/metadata/metadata.ts'
 import { idFrom } from '../../../broker/metadata/topic-ids.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
@@ -36,6 +36,8 @@ export class KafkaState implements BrokerFeature {
   readonly topicForms: TopicForms
   readonly usedTopics: UsedTopics
   readonly tables: readonly StoredTable[]
+  /** `host:port` for Kafka's tools. Empty if the port is off. */
+  address = (): string => ''
   readonly #broker: Broker
 
   constructor(broker: Broker) {
@@ -88,6 +90,29 @@ export class KafkaState implements BrokerFeature {
     const { level, levelMin } = this.#broker.store.features.state
     // an older cluster reaches the level only by an upgrade, which raises `levelMin` for good
     return level >= RANDOM_ID_LEVEL && levelMin < RANDOM_ID_LEVEL && this.producerIds.clusterId === undefined
+  }
+
+  /** An open transaction counts with the records that `read_committed` consumers do not get yet. */
+  async *holders(): AsyncIterable<SpaceHolder> {
+    const { sizes, store, views } = this.#broker
+    for (const { id, queues, status } of this.producerTransactions.all.values()) {
+      if (status !== 'open' || this.address() === '') continue
+      let bytes = 0
+      for (const { queueId, topic } of queues) {
+        const queue = store.queues.existing(topic, queueId)
+        if (!queue) continue
+        const { end, stableEnd, start } = views.of(queue, 'topic', 'uncommitted')
+        const part = (end - stableEnd) / Math.max(end - start, 1)
+        bytes += part * (await sizes.ofQueue(queue)).liveBytes
+      }
+      const tool = ['kafka-transactions.sh', '--bootstrap-server', this.address()]
+      yield {
+        kind: 'open transaction',
+        name: id,
+        bytes,
+        command: [...tool, 'forceTerminateTransaction', `--transactionalId=${id}`],
+      }
+    }
   }
 
   opened(): void {

@@ -108,6 +108,19 @@ async function setUp(t: TestContext): Promise<{ gateway: TestGateway; old: Consu
   return { gateway, old, young }
 }
 
+describe('a commit', () => {
+  it('is refused if a full disk has no block left for it', async (t) => {
+    const { gateway, old } = await setUp(t)
+    // the store has not had the time to take its reserves
+    Object.assign(gateway.test.host.disk, { hasGreedyProgram: true })
+    await gateway.test.clock.advance(1000)
+    assert.equal(await old.commit(3), ResponseCode.SERVICE_NOT_AVAILABLE)
+    Object.assign(gateway.test.host.disk, { hasGreedyProgram: false })
+    await gateway.test.clock.advance(1000)
+    assert.equal(await old.commit(3), ResponseCode.SUCCESS)
+  })
+})
+
 describe('queues that are consumed in order', () => {
   it('cannot be locked by a client whose id is too long', async (t) => {
     const { gateway } = await setUp(t)

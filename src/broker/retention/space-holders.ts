@@ -1,0 +1,118 @@
+import { WorkSlices } from '../../base/work-slices.ts'
+import { sizeText } from '../../base/written/amounts.ts'
+import { shellWord } from '../../base/written/shell-word.ts'
+import { isHostTopic, isSystemTopic, PUBLIC_STREAM_PREFIX, QUEUES_TOPIC } from '../../protocol/model/names.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { HolderSurvey } from '../../store/retention/retention.ts'
+import type { BrokerFeature, SpaceHolder } from '../lifecycle/broker-feature.ts'
+import { localBytesOf, type StoreSize, type TopicSizes } from './topic-sizes.ts'
+
+const NAMED_PER_KIND = 2
+
+/** Smaller holders are left out, as a share of the live messages. */
+const NAMED_PART = 1 / 100
+
+/** A client chooses the names, and a refusal must fit into a response of each protocol. */
+const COMMAND_LENGTH_MAX = 600
+
+/** Other files are mentioned from this share of the used space on. The indexes of the store are smaller. */
+const OTHERS_PART = 1 / 3
+
+/** The share of the time for surveys. */
+const SURVEY_PART = 1 / 20
+
+interface Parts {
+  readonly store: MessageStore
+  readonly sizes: TopicSizes
+  readonly features: readonly BrokerFeature[]
+  /** Whether any client may list all names anyway. */
+  readonly isOpenToAll: () => boolean
+}
+
+/** Finds the largest holders of disk space, for alerts and refusals. Features report theirs in `BrokerFeature.holders`. */
+export class SpaceHolders implements HolderSurvey {
+  readonly #parts: Parts
+  #largest = ''
+  #others = ''
+  #restsUntilMs = 0
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Sentences with all names, for operators. Empty before the first survey. */
+  get text(): string {
+    return [this.#others, this.#largest].filter(Boolean).join('. ')
+  }
+
+  get advice(): string {
+    if (this.#parts.isOpenToAll() || this.#largest === '') return this.text
+    return [this.#others, 'An operator finds the largest holders with: ternmq doctor']
+      .filter(Boolean)
+      .join('. ')
+  }
+
+  async update(): Promise<void> {
+    const { features, sizes, store } = this.#parts
+    const beganMs = store.clock.monoMs()
+    if (beganMs < this.#restsUntilMs) return
+    const size = await sizes.recent()
+    const slices = new WorkSlices(store.clock)
+    const byKind = new Map<string, SpaceHolder[]>()
+    for (const source of [this.#topics(size), ...features.map((feature) => feature.holders?.() ?? [])])
+      for await (const holder of source) {
+        if (slices.isDue()) await slices.pause()
+        if (holder.bytes <= NAMED_PART * localBytesOf(size)) continue
+        const known = [...(byKind.get(holder.kind) ?? []), holder]
+        byKind.set(holder.kind, known.sort(bySize).slice(0, NAMED_PER_KIND))
+      }
+    const named = [...byKind.values()].flat().sort(bySize).map(textOf)
+    this.#largest =
+      named.length > 0
+        ? `The largest holders, with the commands that delete their messages: ${named.join(', ')}`
+        : ''
+    this.#others = this.#othersText()
+    this.#restsUntilMs = beganMs + (store.clock.monoMs() - beganMs) / SURVEY_PART
+  }
+
+  *#topics({ topics }: StoreSize): Iterable<SpaceHolder> {
+    const hours = Math.floor(this.#parts.store.settings.retention.fileReservedHours / 2)
+    for (const [name, size] of topics) {
+      // queues, sessions and streams report these
+      if (name === QUEUES_TOPIC || name.startsWith(PUBLIC_STREAM_PREFIX) || isHostTopic(name)) continue
+      const bytes = localBytesOf(size)
+      yield isSystemTopic(name)
+        ? {
+            kind: 'internal topic',
+            name,
+            bytes,
+            command: ['ternmq', 'broker', 'set', 'fileReservedTime', String(hours)],
+          }
+        : { kind: 'topic', name, bytes, command: ['ternmq', 'topic', 'purge', '--', name] }
+    }
+  }
+
+  #othersText(): string {
+    const { store } = this.#parts
+    const { freeBytes, totalBytes } = store.diskSpace()
+    const usedBytes = totalBytes - freeBytes
+    const bytes =
+      usedBytes -
+      (store.log.end - store.log.minOffset + store.segments.bytes + (store.index?.entryBytes ?? 0))
+    return bytes > OTHERS_PART * usedBytes
+      ? `Other programs or files hold about ${sizeText(bytes)} of that disk`
+      : ''
+  }
+}
+
+function bySize(one: SpaceHolder, other: SpaceHolder): number {
+  return other.bytes - one.bytes
+}
+
+function textOf({ bytes, command, kind, name }: SpaceHolder): string {
+  const isFlagLike = command.at(-1)?.startsWith('-') === true
+  const words = command.filter((word) => word !== '--' || isFlagLike)
+  const line = words.map(shellWord).join(' ')
+  if (line.length > COMMAND_LENGTH_MAX) return `${kind} ${shellWord(name.slice(0, 40))}... ${sizeText(bytes)}`
+  return `${kind} ${shellWord(name)} ${sizeText(bytes)} (${line})`
+}
