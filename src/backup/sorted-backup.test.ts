@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
+import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
 import { cleanLog, deleteRecords, sortEarly } from '../broker/test-kit/test-reclaim.ts'
 import { recordsIn } from '../protocol/message/record-scan.ts'
 import { topicConfig } from '../protocol/model/topic-config.ts'
@@ -102,6 +103,24 @@ describe('a backup of segments', () => {
     const other = configOf('/other', { storePathCommitLog: '/two' })
     for (const name of filesIn(machine.disk, '/two')) machine.disk.unlinkSync(`/two/${name}`)
     await assert.rejects(machine.restore('/other', { config: other }), /there is \/two\/segments/)
+  })
+
+  it('has an open transaction that has left the log, and hides an aborted one behind it', async () => {
+    const machine = new TestMachine()
+    const test = machine.broker()
+    const before = new TestProducers(test)
+    test.topic(TEST_TOPIC, 1)
+    await before.sendOpen(1, 'open')
+    await before.sendOpen(2, 'aborted')
+    await before.end(2, 'abort')
+    await before.sendOpen(2, 'committed')
+    await before.end(2, 'commit')
+    await sortEarly(test)
+    assert.deepEqual((await machine.backup()).problems, [])
+    await machine.restore('/new')
+    const restored = new TestProducers(machine.open('/new'))
+    await restored.end(1, 'abort')
+    assert.deepEqual(await restored.bodies(), ['committed'])
   })
 
   it('holds no file on a filling disk', async () => {

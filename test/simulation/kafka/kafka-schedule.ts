@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { messageOf } from '#ternmq/base/errors.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
@@ -23,12 +24,15 @@ import { checkCopied, KafkaLedger } from './kafka-ledger.ts'
 import { KAFKA_PORT, KafkaLink } from './kafka-link.ts'
 import type { KafkaStage } from './kafka-stage.ts'
 import { MasterServers } from './master-servers.ts'
-import { sendingIdempotently, transacting } from './producing.ts'
+import { filling, sendingIdempotently, transacting } from './producing.ts'
 import type { Servers } from './servers.ts'
 
 const START_MS = 1_795_000_000_000
 const TOPICS = { in: 1, out: 3, copy: 2 } as const
 const TRANSACTION_TIMEOUT_MS = 8000
+const IDLE_MS = 5000
+const CLEAN_MS = 1000
+const BRIEF = { name: 'brief', partitionCount: 1 as const, configs: [{ name: 'retention.ms', value: '1' }] }
 
 /** Lines of the brokers' logs that show which paths a run has taken. */
 export const COUNTED_LINES = [
@@ -54,6 +58,8 @@ export class KafkaSchedule {
   readonly #steps: FaultSteps
   #calmCommits = 0
   readonly #hasWholeBatches: boolean
+  /** Whether the log is sorted while a producer's transactions are idle. */
+  readonly #isSorting: boolean
 
   constructor(seed: number, notes: Notes) {
     this.#hasWholeBatches = seed % 3 !== 0
@@ -71,6 +77,7 @@ export class KafkaSchedule {
     const network = new SimulatedNetwork(clock, random.fork('network'))
     // without segments and whole batches
     const isOld = seed % 5 === 4
+    this.#isSorting = !isOld && seed % 7 < 2
     const world = { clock, isOld, log, network, random: random.fork('machines') }
     const namesrv = `${NAMESRV}:9876`
     const more = {
@@ -107,10 +114,13 @@ export class KafkaSchedule {
       if (stage.isCalm) this.#calmCommits++
     }
     this.#clients = [
-      ...['own', 'shared', 'shared'].map((id) => transacting(stage, id, onCommit)),
+      ...['own', 'shared', 'shared'].map((id) =>
+        transacting(stage, id, onCommit, this.#isSorting && id === 'own' ? IDLE_MS : 0),
+      ),
       ...[copying(stage, 'worker-1'), copying(stage, 'worker-2')],
       ...[sendingIdempotently(stage), observing(stage), consumingAsRocketmq(stage)],
       following(stage),
+      ...(this.#isSorting ? [filling(stage, BRIEF.name)] : []),
     ].map((program, index) => new ClientMachine(world, `10.0.1.${index + 1}`, { namesrv, program }))
     const broker = (): string => `${servers.leading?.address ?? hosts()[0]}:10911`
     const program = administering({ trail: notes.trail, isSending: false }, { commands, broker, bytesMax: 0 })
@@ -127,13 +137,27 @@ export class KafkaSchedule {
     await this.#steps.until(() => servers.isWhole, 'the brokers are ready')
     await this.#createTopics()
     for (const client of [...this.#clients, this.#operator]) client.start()
+    if (this.#isSorting) this.#clean()
     await this.#steps.run()
     await this.#finish()
+  }
+
+  /** The periodic passes of a broker are too rare for so short a run. */
+  #clean(): void {
+    const { isCalm, log, tally } = this.#stage
+    for (const { process, system } of isCalm ? [] : this.#servers.machines) {
+      const store = process.isDead || process.isPaused ? undefined : system?.broker?.store
+      if (!store?.isOpen) continue
+      if (store.segments.firstUndecided().length > 0) tally.add('open transaction in segments')
+      store.deleteExpired().catch((error) => log.info({ error: messageOf(error) }, 'NOT CLEANED'))
+    }
+    if (!isCalm) this.#clock.after(CLEAN_MS, () => this.#clean())
   }
 
   async #createTopics(): Promise<void> {
     const configs = this.#hasWholeBatches ? [] : [{ name: 'ternmq.whole.batches', value: 'false' }]
     const topics = Object.entries(TOPICS).map(([name, partitionCount]) => ({ name, partitionCount, configs }))
+    if (this.#isSorting) topics.push(BRIEF)
     const link = new KafkaLink({ ...this.#stage, isCalm: true }, this.#operator)
     const created = link.ask(CreateTopics, { topics }, (response) => response.topics[0]?.errorCode)
     assert.equal(await this.#clock.advanceUntilSettled(created, 60_000), ErrorCode.NONE)
@@ -153,8 +177,10 @@ export class KafkaSchedule {
     await this.#steps.advance(TRANSACTION_TIMEOUT_MS / 2)
     await this.#steps.until(() => this.#isSettled, 'no transaction is open, and all input is copied')
     const link = new KafkaLink(stage, this.#operator)
+    // a sort drops markers and aborted records
+    const isDense = (topic: string): boolean => !servers.hasLostSeen && (topic === 'in' || !this.#isSorting)
     const read = (topic: keyof typeof TOPICS): ReturnType<typeof readAll> =>
-      this.#clock.advanceUntilSettled(readAll(link, topic, !servers.hasLostSeen), 60_000)
+      this.#clock.advanceUntilSettled(readAll(link, topic, isDense(topic)), 60_000)
     const [input, out, copy] = [await read('in'), await read('out'), await read('copy')]
     stage.ledger.checkIdempotent(input, servers.hasLost)
     checkCopied(input, copy)

@@ -20,6 +20,7 @@ export const kafkaSchedules: ScheduleKind = {
     ...['powerLoss of a single', 'takeover of a pair', 'isolation of a group', 'blackout of a group'],
     ...Object.keys(clientFaults),
     ...COUNTED_LINES,
+    'open transaction in segments',
     ...['open', 'aborted', 'unknown', 'committed'].map((outcome) => `transaction ${outcome}`),
     ...['late EndTxn', 'late TxnOffsetCommit', 'late Produce', 'request of a zombie'],
     ...['epoch renewed', 'producer id renewed', 'idempotent batch', 'copied', 'not copied'],

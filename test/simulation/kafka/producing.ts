@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
-import { TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
+import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
+import { batchOf, produceOf } from '#ternmq/gateways/kafka/test-kit/test-batches.ts'
+import { firstCodeOf, TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import type { Init, Transaction } from './kafka-ledger.ts'
 import { KafkaLink } from './kafka-link.ts'
@@ -107,8 +109,23 @@ export function sendingIdempotently(stage: KafkaStage): Program {
   })
 }
 
-/** Commits and aborts transactions over several partitions. Another machine may use the same id. */
-export function transacting(stage: KafkaStage, id: string, onCommit: () => void): Program {
+/** Fills log files with records that expire at once. */
+export function filling(stage: KafkaStage, topic: string): Program {
+  return watched(stage, async (machine) => {
+    const link = new KafkaLink(stage, machine)
+    const request = produceOf(topic, [batchOf(['x'.repeat(50_000)])])
+    for (; !machine.isStopped; await link.pause(below(machine.random, 600))) {
+      await link.whenSending()
+      await link.ask(PRODUCE, request, firstCodeOf)
+    }
+  })
+}
+
+/**
+ * Commits and aborts transactions over several partitions. Another machine may use the same id.
+ * @param idleMs how long each transaction stays open after its last record, until the faults end
+ */
+export function transacting(stage: KafkaStage, id: string, onCommit: () => void, idleMs = 0): Program {
   return watched(stage, async (machine) => {
     const link = new KafkaLink(stage, machine)
     const session = new Session(stage, link, id)
@@ -116,9 +133,9 @@ export function transacting(stage: KafkaStage, id: string, onCommit: () => void)
     for (; !machine.isStopped; await link.pause(below(machine.random, 400))) {
       await link.whenSending()
       const transaction = stage.ledger.begin()
-      const isEnded =
-        (await fill(stage, { machine, link, session }, transaction)) &&
-        (await end(session, machine, transaction))
+      const isFilled = await fill(stage, { machine, link, session }, transaction)
+      if (idleMs > 0 && !stage.isCalm) await link.pause(idleMs)
+      const isEnded = isFilled && (await end(session, machine, transaction))
       stage.log.info({ id, ...transaction }, 'TRANSACTION')
       stage.tally.add(`transaction ${transaction.outcome}`)
       if (transaction.outcome === 'committed') onCommit()
