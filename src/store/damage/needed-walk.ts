@@ -35,7 +35,16 @@ export function* neededRecords(
 ): Generator<RecordScan, void, void> {
   yield* tracedIn(store.segments, { from, end: Math.min(end, store.log.minOffset) })
   const walk = neededWalk(store, from, end)
-  while (walk.end < end && walk.next()) yield walk.record
+  // segments of other replicas can stand for a damaged part of a file that the log still has
+  const traces = tracedIn(store.segments, { from: Math.max(from, store.log.minOffset), end })
+  let trace = traces.next()
+  while (walk.end < end && walk.next()) {
+    const { physicalOffset } = walk.record
+    for (; !trace.done && trace.value.physicalOffset <= physicalOffset; trace = traces.next())
+      if (trace.value.physicalOffset < physicalOffset) yield trace.value
+    yield walk.record
+  }
+  for (; !trace.done; trace = traces.next()) yield trace.value
 }
 
 /**
