@@ -49,6 +49,7 @@ export const pieces = [
   cluster('keeper-down', 'keeper-down'),
   cluster('partitions-1', 'partitions --faults isolation,deaf,mute,bridge'),
   cluster('partitions-2', 'partitions --faults flapping,loss,kill,group-down'),
+  cluster('power-cuts', 'power-cuts'),
   ...split(4, () => cluster('exactly-once', 'exactly-once --changes 50')),
   suite('faults', 'test:faults'),
   suite('crash', 'test:crash -- --seed $SEED'),

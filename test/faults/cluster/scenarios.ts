@@ -8,6 +8,7 @@ import { TallyJobs } from './commits/tally-jobs.ts'
 import { rollingRestart, shortPauses, twoGroups } from './default-clients.ts'
 import { MqttLoad } from './mqtt-load.ts'
 import { partitions } from './partitions.ts'
+import { powerCuts } from './power-cuts.ts'
 import { queueKills } from './queue-kills.ts'
 import { registrations } from './registrations.ts'
 import type { Scenario } from './scenario.ts'
@@ -54,6 +55,13 @@ export const scenarios: readonly Scenario[] = [
     isLong: true,
     install: KafkaLoad.install,
     run: partitions,
+  },
+  {
+    name: 'power-cuts',
+    about: 'one, two and all machines lose their power under the same load',
+    isLong: true,
+    install: KafkaLoad.install,
+    run: powerCuts,
   },
   {
     name: 'exactly-once',

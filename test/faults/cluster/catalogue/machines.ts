@@ -11,6 +11,7 @@ import type { Settings } from '../../../harness/broker-process.ts'
 import { eventually } from '../../../harness/eventually.ts'
 import { TestCli } from '../../../harness/test-cli.ts'
 import type { Lab } from '../../lab.ts'
+import { SmallDisk } from '../../small-disk.ts'
 import type { Machine } from '../network.ts'
 import { PATIENCE_MS } from '../patience.ts'
 import { Requests } from '../requests.ts'
@@ -27,6 +28,8 @@ interface Shape {
   readonly groupCount?: number
   /** The first machines stay, and are the addresses of clients. Default: 2. */
   readonly lastingCount?: number
+  /** Gives each of the first machines a disk of this size, whose power can fail. */
+  readonly diskBytes?: number
 }
 
 /** Three machines with a member of each of several Raft groups. */
@@ -55,7 +58,7 @@ export class Machines {
   static async start(
     lab: Lab,
     plan: Plan,
-    { groupCount = 3, lastingCount = 2 }: Shape = {},
+    { groupCount = 3, lastingCount = 2, diskBytes }: Shape = {},
   ): Promise<Machines> {
     const places = [await plan.network.add(), await plan.network.add(), await plan.network.add()]
     const machines = new Machines(lab, plan, places.slice(0, lastingCount), groupCount)
@@ -63,7 +66,12 @@ export class Machines {
     const args = ['--shards', String(groupCount)]
     await Promise.all(
       places.map((place, index) =>
-        machines.#add(place, args, { enableDLegerCommitLog: true, dLegerPeers, dLegerSelfId: `n${index}` }),
+        machines.#add(
+          place,
+          args,
+          { enableDLegerCommitLog: true, dLegerPeers, dLegerSelfId: `n${index}` },
+          diskBytes,
+        ),
       ),
     )
     await machines.untilWhole()
@@ -108,6 +116,10 @@ export class Machines {
     const { error, exitCode, out } = await this.#cli.run(...line.split(' '))
     assert.ok(exitCode === 0, `${line}: ${error}${out}`)
     return out
+  }
+
+  async succeeds(line: string): Promise<boolean> {
+    return (await this.#cli.run(...line.split(' '))).exitCode === 0
   }
 
   /** Runs a command whose exit code is a result. */
@@ -174,9 +186,15 @@ export class Machines {
     return response?.code === 0 ? kind.decodeResult(response.body) : undefined
   }
 
-  async #add(machine: Machine, args: readonly string[], own: Settings): Promise<Supervisor> {
+  async #add(
+    machine: Machine,
+    args: readonly string[],
+    own: Settings,
+    diskBytes?: number,
+  ): Promise<Supervisor> {
     const settings = { namesrvAddr: this.namesrv, raftElectionTimeoutMs: this.#plan.electionMs, ...own }
-    const added = new Supervisor(this.#lab, `m${this.all.length}`, machine, args, settings)
+    const disk = diskBytes === undefined ? undefined : SmallDisk.make(this.#lab, diskBytes)
+    const added = new Supervisor(this.#lab, `m${this.all.length}`, machine, args, settings, disk)
     this.all.push(added)
     await added.start()
     return added

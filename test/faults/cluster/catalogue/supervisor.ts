@@ -7,6 +7,7 @@ import type { Settings } from '../../../harness/broker-process.ts'
 import { ServerProcess } from '../../../harness/server-process.ts'
 import { AMQP_PORT } from '../../../simulation/queues/topology.ts'
 import type { Lab } from '../../lab.ts'
+import type { SmallDisk } from '../../small-disk.ts'
 import { pathOf } from '../../tool.ts'
 import type { Machine } from '../network.ts'
 
@@ -40,15 +41,25 @@ export class Supervisor {
   readonly name: string
   readonly machine: Machine
   readonly store: string
+  /** Undefined if the store is in a plain folder. */
+  readonly disk: SmallDisk | undefined
   readonly #spawn: () => ServerProcess
   #process: ServerProcess | undefined
 
-  constructor(lab: Lab, name: string, machine: Machine, args: readonly string[], settings: Settings) {
+  constructor(
+    lab: Lab,
+    name: string,
+    machine: Machine,
+    args: readonly string[],
+    settings: Settings,
+    disk?: SmallDisk,
+  ) {
     const dir = lab.newDir(name)
     const file = join(dir, 'machine.conf')
     this.name = name
     this.machine = machine
-    this.store = join(dir, 'store')
+    this.disk = disk
+    this.store = join(disk?.dir ?? dir, 'store')
     const all = {
       ...COMMON,
       machineName: name,
