@@ -72,7 +72,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'store',
     seed: 4165,
     file: 'store/recovery/checkpoint-writer.js',
-    find: 'await this.#syncLog(positions.dispatched);',
+    find: 'await this.syncLog(positions.dispatched);',
     replace: '',
   },
   {
@@ -221,7 +221,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'cluster',
     seed: 40,
     file: 'broker/offsets/readers-ahead.js',
-    find: 'if (isNew || isSystemGroup(group.group))',
+    find: 'if (this.#begins(pull.connectionId, group.group, queue, pullOffset) || isSystemGroup(group.group))',
     replace: 'if (pullOffset >= 0)',
   },
   {
