@@ -20,6 +20,8 @@ export class OutsideQueues implements TopicSpread {
   readonly #placements: Placements
   /** The other brokers outside the catalogue. While there is none, no topic is looked up. */
   #outsiders: readonly string[] = []
+  /** Those of them in this cluster. A topic that only another cluster has is not meant by a filter of the same name. */
+  #neighbours: readonly string[] = []
   #topics: ReadonlySet<string> = new Set()
   #listedMs = Number.NEGATIVE_INFINITY
   #listing: Promise<void> | undefined
@@ -56,7 +58,11 @@ export class OutsideQueues implements TopicSpread {
   }
 
   outsidersOf(name: string): readonly string[] {
-    return this.#mayBeOutside(name) ? this.groupsOf(name).filter((group) => this.#isOutside(group)) : []
+    if (!this.#mayBeOutside(name)) return []
+    const outsiders = this.groupsOf(name).filter((group) => this.#isOutside(group))
+    return this.#broker.topics.get(name)
+      ? outsiders
+      : outsiders.filter((group) => this.#neighbours.includes(group))
   }
 
   /** Each broker has a system topic with its own name. */
@@ -87,8 +93,13 @@ export class OutsideQueues implements TopicSpread {
 
   #list(): Promise<void> {
     const load = async (): Promise<void> => {
-      this.#outsiders = (await this.#placements.brokerNames()).filter((name) => this.#isOutside(name))
-      this.#topics = new Set(this.#outsiders.length > 0 ? await this.#placements.topicNames() : [])
+      const all = (await this.#placements.brokers()).filter(({ brokerName }) => this.#isOutside(brokerName))
+      const { brokerClusterName } = this.#broker.settings
+      this.#outsiders = all.map(({ brokerName }) => brokerName)
+      this.#neighbours = all.flatMap(({ brokerName, cluster }) =>
+        cluster === brokerClusterName ? brokerName : [],
+      )
+      this.#topics = new Set(this.#neighbours.length > 0 ? await this.#placements.topicNames() : [])
     }
     this.#listing ??= this.#briefly(load()).then(() => {
       this.#listedMs = this.#broker.host.clock.monoMs()

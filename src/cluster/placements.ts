@@ -109,12 +109,12 @@ export class Placements {
    * @throws MqError as `load`
    */
   async brokerNames(): Promise<string[]> {
-    return (await this.#brokers()).map(({ brokerName }) => brokerName)
+    return (await this.brokers()).map(({ brokerName }) => brokerName)
   }
 
   /** Like `brokerNames`, without those that have no master or leader now. */
   async masterNames(): Promise<string[]> {
-    return (await this.#brokers()).flatMap(({ brokerAddrs, brokerName }) =>
+    return (await this.brokers()).flatMap(({ brokerAddrs, brokerName }) =>
       brokerAddrs.has(MASTER_ID) ? brokerName : [],
     )
   }
@@ -125,7 +125,8 @@ export class Placements {
     return response ? decodeTopicList(bodyOf(response)).topics : []
   }
 
-  async #brokers(): Promise<BrokerData[]> {
+  /** @throws MqError as `load` */
+  async brokers(): Promise<BrokerData[]> {
     const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_BROKER_CLUSTER_INFO })
     return response ? [...decodeClusterInfo(bodyOf(response)).brokerAddrTable.values()] : []
   }

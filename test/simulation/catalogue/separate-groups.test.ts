@@ -76,6 +76,14 @@ describe('groups without a catalogue', () => {
     assert.deepEqual([other.isClosed, isRefused(await test.subscribe(a, 'new'))], [false, true])
   })
 
+  it('accept a filter that only the topic of another cluster matches', async () => {
+    const { a, ok, test } = await started()
+    test.site.add('c', 'single', { catalogueGroup: '', brokerClusterName: 'Other' })
+    await test.clock.advance(5000)
+    await ok('topic create devices --broker c')
+    assert.ok(!isRefused(await test.subscribe(a, 'devices/#')))
+  })
+
   it('refuse a binding of a topic that only another group has', async () => {
     const { ok, test } = await started()
     await ok('topic create theirs --broker b')
