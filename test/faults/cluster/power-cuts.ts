@@ -14,6 +14,7 @@ import { Loops } from './loops.ts'
 import { MixedLoad } from './mixed/mixed-load.ts'
 import type { Plan } from './scenario.ts'
 
+const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const DISK_BYTES = 2 * 1024 ** 3
 
 /** The machines of each cut. */
@@ -76,6 +77,7 @@ async function cutAndBoot(lab: Lab, victims: readonly Supervisor[]): Promise<voi
   // only the run has this mount, and a process reads the id at its start
   const bootId = join(lab.newDir('boot'), 'id')
   writeFileSync(bootId, `${randomUUID()}\n`)
-  execFileSync('mount', ['--bind', bootId, '/proc/sys/kernel/random/boot_id'])
+  execFileSync('mount', ['--bind', bootId, BOOT_ID])
+  lab.cleanup.after(() => void execFileSync('umount', [BOOT_ID]))
   await Promise.all(victims.map((each) => each.start()))
 }
