@@ -3,6 +3,7 @@ import type { Host } from '../base/host.ts'
 import { decodeClusterInfo } from '../protocol/body/cluster-info.ts'
 import { decodeTopicList } from '../protocol/body/topic-list.ts'
 import { type BrokerData, decodeTopicRouteData } from '../protocol/body/topic-route-data.ts'
+import { OWN_ROUTE_FIELDS } from '../protocol/frame/group-state.ts'
 import type { RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
@@ -132,7 +133,7 @@ export class Placements {
   }
 
   async #load(topic: string): Promise<Placement | undefined> {
-    const extFields = { topic, acceptStandardJsonOnly: 'true' }
+    const extFields = { topic, ...OWN_ROUTE_FIELDS }
     const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
     const isListed = response !== undefined && response.code !== ResponseCode.TOPIC_NOT_EXIST
     const placement = isListed ? new Placement(topic, decodeTopicRouteData(bodyOf(response))) : undefined

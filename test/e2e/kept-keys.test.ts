@@ -1,9 +1,6 @@
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { connect as connectTcp } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
-import { endpointOf } from '#ternmq/base/written/address.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { Code } from '#ternmq/gateways/grpc/codec/generated/definition.ts'
 import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
@@ -46,7 +43,8 @@ describe('a key keeps its queue', () => {
     })
     await cluster.stop('b')
     const client = await cluster.client()
-    const failed = 'the chosen queue of topic orders is on b, which has no master'
+    const failed =
+      'the chosen queue of topic orders is on b, which has no master. If it is gone for good, run ternmq cluster remove-group b, or without a catalogue ternmq namesrv wipe-write b'
     assert.deepEqual(
       await placesOf(client),
       before.map((place) => (place.startsWith('b') ? failed : place)),
@@ -108,9 +106,6 @@ describe('a key keeps its queue', () => {
       String(during),
     )
 
-    // its only Raft group has no leader, so the NameServer closes connections of official clients, but not of tools
-    const { host, port } = endpointOf(cluster.test.namesrv)
-    await once(connectTcp(port, host).resume(), 'close')
     assert.match((await cluster.cli.run('broker', 'replication', '--broker', 'b')).error, /no leader/)
 
     await last?.stop()

@@ -6,6 +6,7 @@ import {
   SAME_NAME_INFO,
   UNREGISTERED_INFO,
 } from '../../protocol/body/cluster-info.ts'
+import { DOWN_GROUPS_FIELD } from '../../protocol/frame/group-state.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, mostComplete } from '../cluster/master-advice.ts'
@@ -40,9 +41,11 @@ export async function checkMasters(
 /** Checks that all NameServers have the same brokers, as clients may use any of them. */
 export async function checkNamesrvs(cluster: Cluster, report: Report): Promise<void> {
   const known = new Map<string, string>()
+  const down = new Set<string>()
   for (const address of cluster.client.admin.namesrvAddresses) {
     try {
-      const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CLUSTER_INFO)
+      const { body, extFields } = await cluster.broker(address, RequestCode.GET_BROKER_CLUSTER_INFO)
+      for (const name of extFields[DOWN_GROUPS_FIELD]?.split(' ') ?? []) down.add(name)
       known.set(address, brokersIn(decodeClusterInfo(body)))
       report(`NameServer ${address}`, 'responds')
     } catch (error) {
@@ -53,6 +56,12 @@ export async function checkNamesrvs(cluster: Cluster, report: Report): Promise<v
       )
     }
   }
+  for (const name of down)
+    report(
+      `group ${name}`,
+      'is down and keeps its queues in the routes, so sends with their keys fail',
+      `start it. If it is gone for good, run ternmq namesrv wipe-write ${name}`,
+    )
   if (new Set(known.values()).size <= 1) return
   const finding = [...known].map(([address, brokers]) => `${address}: ${brokers || 'none'}`).join('; ')
   const todo =

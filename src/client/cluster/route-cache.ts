@@ -1,6 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { decodeTopicRouteData, type TopicRouteData } from '../../protocol/body/topic-route-data.ts'
+import { OWN_ROUTE_FIELDS } from '../../protocol/frame/group-state.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
@@ -298,7 +299,7 @@ export class RouteCache {
   }
 
   async #askNamesrv(topic: string): Promise<TopicRouteData | undefined> {
-    const extFields = { topic, acceptStandardJsonOnly: 'true' }
+    const extFields = { topic, ...OWN_ROUTE_FIELDS }
     const response = await this.#namesrv.invoke({ code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
     if (response.code === ResponseCode.TOPIC_NOT_EXIST) return undefined
     if (response.code !== ResponseCode.SUCCESS) throw refusalOf(response, `route of topic ${topic}`)

@@ -105,7 +105,7 @@ export function noMaster(topic: string, brokerName?: string): ClientError {
   const text =
     brokerName === undefined
       ? `no master with topic ${topic} is available`
-      : `the chosen queue of topic ${topic} is on ${brokerName}, which has no master`
+      : `the chosen queue of topic ${topic} is on ${brokerName}, which has no master. If it is gone for good, run ternmq cluster remove-group ${brokerName}, or without a catalogue ternmq namesrv wipe-write ${brokerName}`
   return new ClientError('connectionLost', text)
 }
 

@@ -132,6 +132,7 @@ export class BrokerRegistration {
       client: parts.client,
       isRaftMember: parts.settings.group !== undefined,
       wasRegistered: () => parts.settings.history.wasAccepted,
+      hasOneNamesrv: () => this.#uploads.size === 1,
       identity: () => this.#identity(),
     })
     this.#stalls = new StallWatch(broker.host.clock, () => void this.#registerAll())

@@ -12,6 +12,7 @@ interface Parts {
   readonly client: Pick<RemotingClient, 'connected'>
   readonly isRaftMember: boolean
   readonly wasRegistered: () => boolean
+  readonly hasOneNamesrv: () => boolean
   readonly identity: () => Readonly<Record<string, string>>
 }
 
@@ -30,7 +31,7 @@ export class GroupHeartbeat {
   /** Empty for a slave, and for a master that is neither a shard nor in a catalogue. */
   get fields(): Record<string, string> {
     const { catalogue, replication, role, store } = this.#broker
-    const { isRaftMember, wasRegistered } = this.#parts
+    const { hasOneNamesrv, isRaftMember, wasRegistered } = this.#parts
     const isOneOfSeveral = catalogue.isJoined || isShardFolder(store.settings.rootDir)
     if (!isRaftMember && (role.isSlave || !isOneOfSeveral)) return {}
     const isKeeper = catalogue.isKeeper && !role.isSlave
@@ -39,6 +40,7 @@ export class GroupHeartbeat {
       hasLeader: isRaftMember ? !role.isSlave || replication?.isMasterUp === true : undefined,
       groups: isKeeper ? Array.from(catalogue.all(GROUPS), ([name]) => name) : undefined,
       wasRegistered: wasRegistered(),
+      hasOneNamesrv: hasOneNamesrv(),
     })
   }
 

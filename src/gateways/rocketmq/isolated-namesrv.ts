@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../../base/host.ts'
-import { readsListedRoutes } from '../../nameserver/routes/route-handlers.ts'
+import { readsListedRoutes } from '../../protocol/frame/group-state.ts'
 import type { HeaderScan } from '../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'

@@ -5,7 +5,7 @@ import type { Clock, Logger } from '../../base/host.ts'
 import { encodeBrokerMemberGroup, encodeClusterInfo } from '../../protocol/body/cluster-info.ts'
 import { encodeKvTable } from '../../protocol/body/kv-table.ts'
 import { decodeRegisterBrokerBody, type RegistrationForm } from '../../protocol/body/register-broker-body.ts'
-import { groupStateOf } from '../../protocol/frame/group-state.ts'
+import { DOWN_GROUPS_FIELD, groupStateOf, ISOLATED_FIELD } from '../../protocol/frame/group-state.ts'
 import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
@@ -17,7 +17,6 @@ import { directAddressOf } from './direct-address.ts'
 import type { DirectRoutes } from './direct-routes.ts'
 import { admitToGroup } from './group-admission.ts'
 import type { RegisteredBroker, RegisterOutcome } from './registered-broker.ts'
-import { isolationFields } from './route-handlers.ts'
 import type { BrokerAddress, RouteTable } from './route-table.ts'
 import {
   decodeInSlices,
@@ -116,8 +115,12 @@ export function brokerHandlers(port: BrokerPort): HandlerFamily {
         ([name, broker]) => [name, direct.shown(request, broker)] as const,
       )
       const body = encodeClusterInfo({ ...info, brokerAddrTable: new Map(shown) })
-      const extFields = isolationFields(routes.kept.isIsolated(port.clock.monoMs()))
-      return direct.withListing(request, info.brokerAddrTable.keys(), { body, ...extFields })
+      const down = routes.kept.downWithoutCatalogue()
+      const extFields = {
+        ...(routes.kept.isIsolated(port.clock.monoMs()) && { [ISOLATED_FIELD]: 'true' }),
+        ...(down.length > 0 && { [DOWN_GROUPS_FIELD]: down.join(' ') }),
+      }
+      return direct.withListing(request, info.brokerAddrTable.keys(), { body, extFields })
     },
     [RequestCode.GET_BROKER_MEMBER_GROUP]: (request) => {
       const group = routes.memberGroup(request.text('clusterName'), request.text('brokerName'))

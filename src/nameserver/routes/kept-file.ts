@@ -10,10 +10,17 @@ import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { isWritable, Permission } from '../../protocol/model/permission.ts'
 import { makeDirectory } from '../kv-config.ts'
 import type { KeptGroup } from './kept-groups.ts'
-import { hasKeys } from './route-handlers.ts'
+import { hasKeys } from './kept-route.ts'
 import type { RouteTable } from './route-table.ts'
 
 const SAVE_DELAY_MS = 1000
+const RENEW_MS = 60_000
+
+/**
+ * A file of this age can have groups that were retired meanwhile, as under 0.12.0, which leaves no trace of its run.
+ * Those that no catalogue vouches for get this time to return.
+ */
+const STALE_MS = 600_000
 
 interface SavedGroup extends KeptGroup {
   readonly name: string
@@ -21,21 +28,29 @@ interface SavedGroup extends KeptGroup {
   readonly topics: Record<string, string>
 }
 
-export const KEPT_FILE = new StateFile<readonly SavedGroup[]>('namesrv/keptQueues.json', {
+interface Saved {
+  readonly savedMs: number
+  readonly groups: readonly SavedGroup[]
+}
+
+export const KEPT_FILE = new StateFile<Saved>('namesrv/keptQueues.json', {
   about: 'queues of the topics on several groups, which stay in the routes while a group is down',
   detectedBy: 'twin',
   repairedFrom: 'twin',
   mayBeDeleted: true,
   backup: 'leftOut',
   codec: {
-    encode: (groups) => jsonLine({ groups }),
-    decode: (content) =>
-      JsonFields.ofFile(content, 'kept queues').objects('groups', (fields) => ({
+    encode: jsonLine,
+    decode: (content) => {
+      const file = JsonFields.ofFile(content, 'kept queues')
+      const groups = file.objects('groups', (fields) => ({
         name: fields.text('name'),
         cluster: fields.text('cluster'),
-        catalogue: fields.text('catalogue'),
+        catalogue: fields.optionalText('catalogue'),
         topics: Object.fromEntries(fields.table('topics', readText)),
-      })),
+      }))
+      return { savedMs: file.optionalInteger('savedMs') ?? 0, groups }
+    },
   },
 })
 
@@ -47,9 +62,12 @@ export class KeptFile {
   readonly restored: string[] = []
   readonly #host: Parts
   readonly #routes: RouteTable
-  readonly #file: SavedState<readonly SavedGroup[]>
+  readonly #file: SavedState<Saved>
   readonly #log: SparseLog
   #timer: Timer | undefined
+  #renewal: Timer | undefined
+  /** Runs while groups of a stale file may return. The file stays stale meanwhile. */
+  #expiry: Timer | undefined
   #saving = Promise.resolve()
   #isStopped = false
 
@@ -60,7 +78,10 @@ export class KeptFile {
     this.#log = new SparseLog(host.log, host.clock)
     try {
       this.#file.mend(host)
-      for (const group of this.#file.read() ?? []) this.#restore(group)
+      const { groups = [], savedMs = 0 } = this.#file.read() ?? {}
+      for (const group of groups) this.#restore(group)
+      if (groups.length > 0 && Math.abs(host.clock.nowMs() - savedMs) > STALE_MS)
+        this.#expiry = host.clock.after(STALE_MS, () => this.#expire())
     } catch (error) {
       this.#warn('read', error)
     }
@@ -72,6 +93,8 @@ export class KeptFile {
 
   async stop(): Promise<void> {
     this.#isStopped = true
+    this.#renewal?.cancel()
+    this.#expiry?.cancel()
     if (this.#timer) this.#saveNext()
     await this.#saving
   }
@@ -84,6 +107,14 @@ export class KeptFile {
     })
     this.#routes.restore(name, { catalogue, cluster }, entries)
     this.restored.push(name)
+    this.#routes.kept.unheard.add(name)
+  }
+
+  #expire(): void {
+    const { kept } = this.#routes
+    this.#expiry = undefined
+    for (const name of kept.downWithoutCatalogue()) if (kept.unheard.has(name)) kept.forget(name)
+    this.changed()
   }
 
   #saveNext(): void {
@@ -101,8 +132,12 @@ export class KeptFile {
       if (all.length > 1 && hasKeys(topic)) for (const queues of all) this.#add(saved, topic, queues)
     }
     if (saved.size === 0 && !disk.statSync(this.#file.path)) return
+    const groups = [...saved.values()]
+    this.#renewal?.cancel()
+    if (!this.#isStopped && groups.some(({ catalogue }) => !catalogue))
+      this.#renewal = clock.after(RENEW_MS, () => this.changed())
     makeDirectory(disk, dirname(this.#file.path))
-    await this.#file.replace([...saved.values()])
+    await this.#file.replace({ savedMs: this.#expiry ? 0 : clock.nowMs(), groups })
   }
 
   #add(saved: Map<string, SavedGroup>, topic: string, queues: QueueData): void {

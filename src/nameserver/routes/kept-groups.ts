@@ -11,7 +11,7 @@ const LEADERLESS_MS = 5000
 export interface KeptGroup {
   readonly cluster: string
   /** See `GroupState`. */
-  readonly catalogue: string
+  readonly catalogue: string | undefined
 }
 
 /** The groups whose queues stay in the routes of producers while they have no leader, or are down. */
@@ -20,6 +20,10 @@ export class KeptGroups {
   onChange: () => void = () => undefined
   /** Whether a running broker has found this NameServer without its entry, as after a restart. */
   hasReturned = false
+  /** Whether Raft members know no other NameServer, to which their clients could change. */
+  isOnlyNamesrv = false
+  /** Groups from the file that have not registered since. */
+  readonly unheard = new Set<string>()
   readonly #groups = new Map<string, KeptGroup>()
   readonly #brokers: BrokerTable
   readonly #topics: TopicRoutes
@@ -39,6 +43,7 @@ export class KeptGroups {
    */
   note(broker: Broker, member: BrokerMember, state: GroupState | undefined, isNew: boolean): void {
     const isMaster = member.brokerId === MASTER_ID
+    this.unheard.delete(broker.name)
     if (!state) {
       // a member of 0.12.0 states nothing before it has joined its Raft group
       broker.hasSlaves ||= !isMaster && !isRaftGroup(broker)
@@ -47,17 +52,25 @@ export class KeptGroups {
     }
     const { catalogue, groups, hasLeader } = state
     this.hasReturned ||= isNew && state.wasRegistered
-    if (catalogue !== '') checkName('catalogue', catalogue)
-    if (hasLeader !== undefined && (hasLeader || member.ledMs === undefined)) member.ledMs = member.seenMs
+    if (catalogue) checkName('catalogue', catalogue)
+    if (hasLeader !== undefined) this.#noteRaftMember(member, state)
     const isKept = !broker.hasSlaves || isRaftGroup(broker)
     if (isKept && (isMaster || !this.#groups.has(broker.name)))
-      this.add(broker.name, { cluster: broker.clusterName, catalogue: copiedString(catalogue) })
+      this.add(broker.name, { cluster: broker.clusterName, catalogue: catalogue && copiedString(catalogue) })
     if (groups) this.#forgetRemoved(catalogue, new Set(groups))
   }
 
-  #forgetRemoved(catalogue: string, listed: ReadonlySet<string>): void {
-    for (const [name, group] of this.#groups)
-      if (group.catalogue === catalogue && !listed.has(name)) this.forget(name)
+  #noteRaftMember(member: BrokerMember, { hasLeader, hasOneNamesrv }: GroupState): void {
+    this.isOnlyNamesrv = hasOneNamesrv
+    if (hasLeader || member.ledMs === undefined) member.ledMs = member.seenMs
+  }
+
+  #forgetRemoved(catalogue: string | undefined, listed: ReadonlySet<string>): void {
+    for (const [name, group] of this.#groups) {
+      // a group of 0.12.0 may have been in this catalogue
+      const isOwn = group.catalogue === undefined ? !this.#brokers.get(name) : group.catalogue === catalogue
+      if (isOwn && !listed.has(name)) this.forget(name)
+    }
   }
 
   add(name: string, group: KeptGroup): void {
@@ -84,10 +97,25 @@ export class KeptGroups {
     return (master ?? led.sort((one, other) => (other.ledMs ?? 0) - (one.ledMs ?? 0))[0])?.address
   }
 
-  /** Whether Raft groups are registered, and none has a leader. The machine may be cut off from the others. */
+  downWithoutCatalogue(): string[] {
+    return [...this.#groups].flatMap(([name, { catalogue }]) =>
+      catalogue || this.#brokers.get(name) ? [] : name,
+    )
+  }
+
+  /** Whether Raft groups are registered, and no broker is usable. The machine may be cut off from the others. */
   isIsolated(nowMs: number): boolean {
-    const groups = [...this.#brokers.all()].filter(isRaftGroup)
-    return groups.length > 0 && groups.every(({ name }) => this.leadOf(name, nowMs) === undefined)
+    const brokers = [...this.#brokers.all()]
+    return (
+      !this.isOnlyNamesrv && brokers.some(isRaftGroup) && !brokers.some((each) => this.#isUsable(each, nowMs))
+    )
+  }
+
+  #isUsable(broker: Broker, nowMs: number): boolean {
+    if (isRaftGroup(broker)) return this.leadOf(broker.name, nowMs) !== undefined
+    // only kept groups send a heartbeat every second
+    if (!this.#groups.has(broker.name)) return true
+    return [...broker.members.values()].some(({ seenMs }) => nowMs - seenMs < LEADERLESS_MS)
   }
 }
 

@@ -6,6 +6,7 @@ import type { Peer } from '../../base/peer.ts'
 import { encodeRegisterBrokerBody } from '../../protocol/body/register-broker-body.ts'
 import { decodeTopicList } from '../../protocol/body/topic-list.ts'
 import { decodeTopicRouteData, type TopicRouteData } from '../../protocol/body/topic-route-data.ts'
+import { OWN_ROUTE_FIELDS as OWN } from '../../protocol/frame/group-state.ts'
 import { Language } from '../../protocol/frame/language.ts'
 import { type HandlerFamily, Request, type Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -20,7 +21,6 @@ type Fields = Readonly<Record<string, string>>
 const SHARD = { keepsQueues: 'true' }
 const LED = { ...SHARD, hasLeader: 'true' }
 const LEADERLESS = { ...SHARD, hasLeader: 'false' }
-const OWN = { acceptStandardJsonOnly: 'true' }
 const KEPT_PATH = '/store/namesrv/keptQueues.json'
 
 /** A NameServer in virtual time. The member `a1` is the process with id 1 of the group `a`, and its address. */
@@ -32,8 +32,9 @@ class Trial {
   #handlers: HandlerFamily = this.server.handlers()
   #counter = 0
 
-  async restart(): Promise<void> {
+  async restart(awayMs = 0): Promise<void> {
     await this.clock.advanceUntilSettled(this.server.stop(), 1000)
+    await this.clock.advance(awayMs)
     this.server = this.#open()
     this.#handlers = this.server.handlers()
   }
@@ -197,6 +198,25 @@ describe('the route of a topic whose group has no leader', () => {
     assert.equal((await trial.route(OWN)).orderTopicConf, 'a:2;e:2')
   })
 
+  it('leaves out a group of 0.12.0 that is down and that the keeper does not list', async () => {
+    const keeper = { ...SHARD, catalogue: 'shop', groups: 'a b' }
+    const old = { raftGroup: 'x' }
+    const trial = await trialOf({ a0: { ...SHARD, catalogue: 'shop' }, b0: old, c0: old, d0: SHARD })
+    await trial.restart()
+    await trial.register('a0', keeper)
+    await trial.pass(3, { a0: keeper })
+    assert.equal((await trial.route(OWN)).orderTopicConf, 'a:2;b:2;d:2')
+    const { extFields } = await trial.ask(RequestCode.GET_BROKER_CLUSTER_INFO, {})
+    assert.deepEqual(extFields, { downGroups: 'b d' })
+  })
+
+  it('has no queues of a group that is down for the client of 0.12.0', async () => {
+    const trial = await trialOf({ a0: SHARD, b0: SHARD })
+    trial.kill('a0')
+    const { orderTopicConf, queueDatas } = await trial.route({ acceptStandardJsonOnly: 'true' })
+    assert.deepEqual([orderTopicConf, queueDatas.map(({ brokerName }) => brokerName)], [undefined, ['b']])
+  })
+
   it('keeps the former topics of a returning group until it has registered all of its own', async () => {
     const trial = await trialOf({ a0: SHARD, b0: SHARD })
     trial.kill('a0')
@@ -231,12 +251,57 @@ describe('a NameServer that has restarted', () => {
     }
   })
 
+  it('keeps a group through a long outage of that group, and a short one of its own', async () => {
+    const trial = await trialOf({ a0: SHARD, b0: SHARD })
+    trial.kill('a0')
+    await trial.pass(700, { b0: SHARD })
+    await trial.restart(60_000)
+    await trial.register('b0', SHARD)
+    await trial.pass(700, { b0: SHARD })
+    assert.deepEqual(await trial.masters(), [NO_ADDRESS, 'b0'])
+  })
+
+  it('drops the groups without a catalogue that do not return after a rollback', async () => {
+    const trial = await trialOf({ a0: SHARD, b0: SHARD, c0: { ...SHARD, catalogue: 'shop' }, d0: SHARD })
+    await trial.restart(3_600_000)
+    await trial.pass(3)
+    await trial.restart()
+    await trial.register('b0', SHARD)
+    await trial.register('d0', SHARD)
+    trial.kill('d0')
+    await trial.pass(590, { b0: SHARD })
+    assert.equal((await trial.route(OWN)).orderTopicConf, 'a:2;b:2;c:2;d:2')
+    await trial.pass(20, { b0: SHARD })
+    assert.equal((await trial.route(OWN)).orderTopicConf, 'b:2;c:2;d:2')
+  })
+
   it('waits for the other groups without its file, if a running broker returns', async () => {
     const trial = await trialOf({ b0: { ...SHARD, wasRegistered: 'true' } })
     const early = trial.masters()
     await trial.pass(2)
     await trial.register('a0', SHARD)
     assert.deepEqual(await trial.clock.advanceUntilSettled(early, 900), ['a0', 'b0'])
+  })
+})
+
+describe('a NameServer whose Raft groups have no leader', () => {
+  it('gives the routes of a plain broker, and of a shard until that falls silent', async () => {
+    for (const state of [{}, SHARD]) {
+      const trial = await trialOf({ a0: LED, a1: LED, b0: state })
+      await trial.pass(6, { a1: LEADERLESS, ...(state === SHARD && { b0: SHARD }) })
+      assert.equal(trial.server.isIsolated, false)
+      assert.deepEqual(await trial.masters(), [NO_ADDRESS, 'b0'])
+      await trial.clock.advanceUntilSettled(trial.route({}, { language: Language.GO }), 100)
+      await trial.pass(6, { a1: LEADERLESS })
+      assert.equal(trial.server.isIsolated, state === SHARD)
+    }
+  })
+
+  it('keeps its clients and names silent masters, if it is the only one', async () => {
+    const trial = await trialOf({ a0: { ...LED, hasOneNamesrv: 'true' }, b0: SHARD })
+    trial.kill('b0')
+    await trial.pass(6)
+    assert.deepEqual([await trial.masters(), trial.server.isIsolated], [['a0', NO_ADDRESS], false])
   })
 })
 

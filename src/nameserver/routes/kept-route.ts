@@ -1,5 +1,6 @@
 import type { BrokerData, QueueData, TopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { groupOfTopic, isSystemTopic } from '../../protocol/model/names.ts'
 import { isWritable, Permission } from '../../protocol/model/permission.ts'
 import type { KeptGroups } from './kept-groups.ts'
 
@@ -8,6 +9,11 @@ import type { KeptGroups } from './kept-groups.ts'
  * would drop a one-way send without an error. Cut to 16 bits, the port is 0.
  */
 export const NO_ADDRESS = '0.0.0.0:131072'
+
+/** Whether producers may choose the queues of a topic by keys. */
+export function hasKeys(topic: string): boolean {
+  return !isSystemTopic(topic) && groupOfTopic(topic) === undefined
+}
 
 /** Adds the groups without a leader to a route, so that producers hash their keys over the same queues as before. */
 export class KeptRoute {
@@ -48,10 +54,15 @@ export class KeptRoute {
    */
   withMasters(nowMs: number): TopicRouteData {
     const groups = this.#groups
-    const leadOf = (name: string): string | undefined =>
-      groups.all.has(name) ? groups.leadOf(name, nowMs) : this.#masters.get(name)
+    const registered = (name: string): string | undefined => this.#masters.get(name)
+    const heard = (name: string): string | undefined =>
+      groups.all.has(name) ? groups.leadOf(name, nowMs) : registered(name)
+    const hasQueue = (masterOf: typeof heard): boolean =>
+      this.#route.queueDatas.some((each) => isWritable(each.perm) && masterOf(each.brokerName))
+    // a master that is silent to the only NameServer may still serve clients
+    const leadOf = groups.isOnlyNamesrv && !hasQueue(heard) ? registered : heard
     // without any queue no key can move, and clients ask for a new route at each send
-    const isUsable = this.#route.queueDatas.some((each) => isWritable(each.perm) && leadOf(each.brokerName))
+    const isUsable = hasQueue(leadOf)
     const listed = new Map(this.#route.brokerDatas.map((broker) => [broker.brokerName, broker]))
     const brokerDatas = this.#queues.flatMap(({ brokerName, perm }): BrokerData | [] => {
       const [broker, group] = [listed.get(brokerName), groups.all.get(brokerName)]

@@ -8,17 +8,17 @@ import {
   type JsonDialect,
   type TopicRouteData,
 } from '../../protocol/body/topic-route-data.ts'
-import { ENDS_FIELD, FROM_BROKER_FIELD } from '../../protocol/frame/broker-listing.ts'
+import { FROM_BROKER_FIELD } from '../../protocol/frame/broker-listing.ts'
 import { ClientVersion } from '../../protocol/frame/client-version.ts'
-import { ISOLATED_FIELD } from '../../protocol/frame/group-state.ts'
+import { ISOLATED_FIELD, readsListedRoutes } from '../../protocol/frame/group-state.ts'
 import { Language } from '../../protocol/frame/language.ts'
 import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import { groupOfTopic, isRetryTopic, isSystemTopic } from '../../protocol/model/names.ts'
+import { isRetryTopic } from '../../protocol/model/names.ts'
 import type { DirectRoutes } from './direct-routes.ts'
-import { KeptRoute, NO_ADDRESS } from './kept-route.ts'
+import { hasKeys, KeptRoute, NO_ADDRESS } from './kept-route.ts'
 import type { RouteTable } from './route-table.ts'
 import { routeInZone } from './zone-route.ts'
 
@@ -43,6 +43,7 @@ export const routeRequests = {
 /** Handler that returns the route of a topic. Every client sends this request. */
 export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFamily {
   const { clock, routes } = port
+  const isIsolated = (): boolean => routes.kept.isIsolated(clock.monoMs())
   /** Connections of consumers, which ask for their retry topics. */
   const consumers = new WeakSet<Peer>()
   const routeFor = (request: Request, topic: string): TopicRouteData | undefined => {
@@ -50,9 +51,14 @@ export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFam
     if (!route) return undefined
     const zoneName = request.optionalText('__ZONE_NAME')?.trim()
     if (zoneName && request.boolean('__ZONE_MODE')) return routeInZone(route, zoneName)
-    if (route.topicQueueMappingByBroker !== undefined || !hasKeys(topic)) return route
+    return route.topicQueueMappingByBroker === undefined && hasKeys(topic)
+      ? withKept(request, topic, route)
+      : route
+  }
+  const withKept = (request: Request, topic: string, route: TopicRouteData): TopicRouteData => {
     const kept = new KeptRoute(route, routes.keptQueuesOf(topic), routes.kept)
-    if (readsListedRoutes(request)) return kept.listed()
+    // the client of 0.12.0 would choose the queues of a group that is down for sends without a key
+    if (readsListedRoutes(request)) return request.boolean('acceptKeptQueues') ? kept.listed() : route
     const shown = kept.withMasters(clock.monoMs())
     // a consumer asks any master of the route for its group's members, and waits 20 s after a failure
     const isJavaConsumer = request.language === Language.JAVA && consumers.has(request.peer)
@@ -63,7 +69,7 @@ export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFam
     const topic = request.text('topic')
     if (isRetryTopic(topic)) consumers.add(request.peer)
     const route = routeFor(request, topic)
-    const isolation = isolationFields(routes.kept.isIsolated(clock.monoMs()))
+    const isolation = isIsolated() && { extFields: { [ISOLATED_FIELD]: 'true' } }
     if (!route) {
       // RocketMQ's text, which its tools and the tests of its users search for.
       const remark = `No topic route info in name server for the topic: ${topic}`
@@ -81,7 +87,7 @@ export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFam
   // the Go client asks the next NameServer only if it gets no response
   const mustWait = (request: Request): boolean =>
     (port.isStarting() && !request.boolean(FROM_BROKER_FIELD)) ||
-    (request.language === Language.GO && routes.kept.isIsolated(clock.monoMs()))
+    (request.language === Language.GO && isIsolated())
   const respondLater = async (request: Request): Promise<Response> => {
     const { peer } = request
     while (mustWait(request) && !('isClosed' in peer && peer.isClosed))
@@ -94,20 +100,6 @@ export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFam
       return mustWait(request) ? respondLater(request) : respond(request)
     },
   }
-}
-
-/** Whether a route request is from TernMQ's client, tools or brokers. They get only true addresses. */
-export function readsListedRoutes(request: Pick<Request, 'optionalText'>): boolean {
-  return (request.optionalText('acceptStandardJsonOnly') ?? request.optionalText(ENDS_FIELD)) !== undefined
-}
-
-/** Whether producers may choose the queues of a topic by keys. */
-export function hasKeys(topic: string): boolean {
-  return !isSystemTopic(topic) && groupOfTopic(topic) === undefined
-}
-
-export function isolationFields(isIsolated: boolean): Pick<Response, 'extFields'> {
-  return isIsolated ? { extFields: { [ISOLATED_FIELD]: 'true' } } : {}
 }
 
 /** Java clients read strict JSON since 4.9.4. No release of the Go client does. */
