@@ -137,7 +137,10 @@ describe('AMQP clients and topics', () => {
     const { admin } = await system.client()
     await admin.createTopic({ topic: 'orders', queueCount: 1 })
     await until(async () => (await admin.queues('orders')).length === 2)
-    await assert.rejects(subscribe(channel, 'orders.#'), /406.*has queues on broker-b.*Run ternmq cluster upgrade/)
+    await assert.rejects(
+      subscribe(channel, 'orders.#'),
+      /406.*has queues on broker-b.*Run ternmq cluster upgrade/,
+    )
   })
 
   it('get each message once over leader changes [sweep]', async (t) => {
