@@ -71,8 +71,8 @@ import type { Replication } from './replication/replication.ts'
 import { TableCopies } from './replication/table-copies.ts'
 import type { Trends } from './reports/trends.ts'
 import { refuseLostPolicies } from './retention/lost-policies.ts'
+import { ObsoleteRecords } from './retention/obsolete-records.ts'
 import { SpaceHolders } from './retention/space-holders.ts'
-import { SpentRecords } from './retention/spent-records.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { timeSwitches } from './retention/time-switches.ts'
 import { TopicKeeper } from './retention/topic-keeper.ts'
@@ -139,7 +139,7 @@ export class Broker extends Lifecycle {
   readonly announcedDeletions = new AnnouncedDeletions()
   readonly deletions: Deletions = new Deletions(this)
   readonly definitions: Definitions = new Definitions(this)
-  readonly spent = new SpentRecords(this.store, this.metadata)
+  readonly obsolete = new ObsoleteRecords(this.store, this.metadata)
   readonly tierState = new TierState(this.store)
   readonly stats: BrokerStats
   readonly producers: Producers
@@ -235,7 +235,7 @@ export class Broker extends Lifecycle {
     this.retryOwners = new RetryOwners({ ...base, messages: this.messages, log: new SparseLog(log, clock) })
     const core = { ...base, retained, producers, stats, views: this.views, retryOwners: this.retryOwners }
     const owner = new QueueSpace(store, () => this.queues)
-    this.sizes = new TopicSizes({ ...core, owner, spent: this.spent })
+    this.sizes = new TopicSizes({ ...core, owner, obsolete: this.obsolete })
     this.startMover = new StartMover({ ...core, sizes: this.sizes })
 
     this.sender = new MessageSender({ ...core, random: random.fork('sender'), processId: parts.processId })
@@ -306,7 +306,7 @@ export class Broker extends Lifecycle {
     this.closingQueues = new ClosingQueues(core)
     this.files = new StoreAdmin(core)
     this.pops = new PopService({ ...reading, metadata, random: random.fork('pop') })
-    this.spent.topics.push(this.pops.stateTopic)
+    this.obsolete.topics.push(this.pops.stateTopic)
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })
     this.popNotifications = new PopNotifications({ ...core, pops: this.pops })
     this.requestModes = new MessageRequestModes({
@@ -322,7 +322,7 @@ export class Broker extends Lifecycle {
       ...{ ...core, metadata, starts: retained.starts, sizes: this.sizes, startMover: this.startMover },
       compactor: new Compactor({ ...keeping, log: new SparseLog(log, clock) }),
       migration: this.migration,
-      spent: this.spent,
+      obsolete: this.obsolete,
       owner,
       isTraced: (record, isKept) => mayBeCopy(record) || (isKept && this.dedup.isInWindow(record)),
     })

@@ -295,7 +295,7 @@ export class MessageStore extends StoreParts {
   }
 
   /** Like `passDue`, for records that hold their log file only if a full disk deletes nothing. */
-  passHeld<Result>(step: DueStep, append: () => Result): Result {
+  appendIfHoldingLog<Result>(step: DueStep, append: () => Result): Result {
     return this.refusal === undefined || this.deletesForSpace ? append() : this.passDue(step, append)
   }
 

@@ -111,7 +111,7 @@ describe('a broker that deletes nothing for space', () => {
     const queue = test.queue('q')
     for (const body of 'abc') test.send('', 'q', body.repeat(10_000))
     await test.pass(2000)
-    test.run.disk.hasGreedyProgram = true
+    test.run.disk.isFilledExternally = true
     await test.pass(2000)
     assert.ok(test.broker.refusal)
     // each round writes a record of its own

@@ -176,7 +176,7 @@ export class DelayLevelQueue implements AppendWaiter {
     const status = this.#reader.read(this.#queue, request)
     if (status === 'loading') this.#load(() => this.#reader.load())
     else if (status === 'FOUND') {
-      this.#store.passHeld('timer', () => this.#copyFound(dueEnd))
+      this.#store.appendIfHoldingLog('timer', () => this.#copyFound(dueEnd))
       if (this.#waitMs !== undefined && progress.next === dueEnd) this.#sleep(this.#waitMs)
       else if (progress.next < this.#queue.maxOffset) this.#runAgain()
     } else if (status === 'NO_MATCHED_MESSAGE') this.#skip(this.#reader.nextBeginOffset)

@@ -18,7 +18,7 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
-import type { StateTopic } from '../retention/spent-records.ts'
+import type { StateTopic } from '../retention/obsolete-records.ts'
 import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'

@@ -2,8 +2,8 @@ import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { KeepRules } from '../../store/retention/keeper.ts'
 import { UNDECIDED } from '../../store/segments/run.ts'
+import type { ObsoleteRecords } from './obsolete-records.ts'
 import type { RecordOwner } from './record-owner.ts'
-import type { SpentRecords } from './spent-records.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import { tierRulesOf } from './tier-rules.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
@@ -19,11 +19,11 @@ interface Parts {
   readonly starts: StartOffsets
   readonly owner: RecordOwner
   readonly sizes: TopicSizes
-  readonly spent: SpentRecords
+  readonly obsolete: ObsoleteRecords
 }
 
 /** Copies the policies, start offsets, deletions and the census as they are now. */
-export function keepRulesOf({ owner, policies, sizes, spent, starts, store }: Parts): KeepRules {
+export function keepRulesOf({ owner, policies, sizes, obsolete, starts, store }: Parts): KeepRules {
   const classes = new Map<string, string>()
   for (const topic of policies.topics()) {
     const policy = policies.of(topic)
@@ -31,8 +31,8 @@ export function keepRulesOf({ owner, policies, sizes, spent, starts, store }: Pa
   }
   const offsets = new Map(starts.table.all)
   const deletions = new Map(store.deletions.all)
-  const [{ census }, { live }] = [owner, spent]
-  const liveOf: KeepRules['liveOf'] = (queue) => census?.liveOf(queue) ?? spent.liveOf(queue, live)
+  const [{ census }, { live }] = [owner, obsolete]
+  const liveOf: KeepRules['liveOf'] = (queue) => census?.liveOf(queue) ?? obsolete.liveOf(queue, live)
   const tier = store.isTiered ? tierRulesOf({ policies, sizes, store }) : undefined
   const hasOwnRule = (topic: string): boolean => topic === owner.topic || classes.has(topic)
   return {

@@ -9,8 +9,8 @@ import { SEGMENTS, UNDECIDED_RUNS, usesSegments } from '../../store/segments/seg
 import type { Producers } from '../producers/producers.ts'
 import { keepRulesOf } from './keep-rules.ts'
 import { notePolicies } from './lost-policies.ts'
+import type { ObsoleteRecords } from './obsolete-records.ts'
 import type { RecordOwner } from './record-owner.ts'
-import type { SpentRecords } from './spent-records.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
@@ -30,7 +30,7 @@ interface Parts {
   readonly owner: RecordOwner
   readonly producers: Producers
   readonly sizes: TopicSizes
-  readonly spent: SpentRecords
+  readonly obsolete: ObsoleteRecords
   readonly startMover: { moveNow(): Promise<void> }
   readonly compactor: { run: Keeper['compact'] }
   /** See `PartMigration`. */
@@ -62,8 +62,8 @@ export class TopicKeeper implements Keeper {
   }
 
   get hasRules(): boolean {
-    const { owner, policies, spent, starts, store } = this.#parts
-    if (store.isTiered || owner.isUsed || starts.table.all.size > 0 || spent.areWorthSorting) return true
+    const { owner, policies, obsolete, starts, store } = this.#parts
+    if (store.isTiered || owner.isUsed || starts.table.all.size > 0 || obsolete.areWorthSorting) return true
     return policies.isUsed && [...policies.topics()].some((topic) => policies.of(topic).isProtected)
   }
 
@@ -76,12 +76,12 @@ export class TopicKeeper implements Keeper {
   }
 
   async findDead(urgency: Urgency): Promise<boolean> {
-    const { owner, producers, spent, store } = this.#parts
+    const { owner, producers, obsolete, store } = this.#parts
     // replicas wait for the first use, and their disks may be smaller
     const mayUse = store.copyRule && this.canSortUndecided && producers.isKnown()
     if (mayUse && producers.retainFrom() < Math.min(this.#recentFrom, store.log.files.startOf(store.log.end)))
       store.features.use(UNDECIDED_RUNS)
-    await spent.findDead(urgency)
+    await obsolete.findDead(urgency)
     return owner.findDead(urgency)
   }
 

@@ -10,9 +10,9 @@ import type { LiveOffsets } from '../../store/sizes/live-offsets.ts'
 import { type EntrySum, QueueBytes, type SizedRange } from '../../store/sizes/queue-bytes.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueViews } from '../view/queue-views.ts'
+import type { ObsoleteRecords } from './obsolete-records.ts'
 import type { RecordOwner } from './record-owner.ts'
 import type { RemoteStarts } from './remote-starts.ts'
-import type { SpentRecords } from './spent-records.ts'
 
 /** `recent` keeps a result for a second per so many queues, which bounds its share of the CPU. */
 const QUEUES_PER_SECOND = 1000
@@ -45,7 +45,7 @@ interface Parts {
   readonly store: MessageStore
   readonly views: QueueViews
   readonly owner: RecordOwner
-  readonly spent: SpentRecords
+  readonly obsolete: ObsoleteRecords
   readonly retained: { sizesOf(queue: ConsumeQueue): readonly SizedRange[] }
 }
 
@@ -78,7 +78,7 @@ export class TopicSizes {
   }
 
   async ofQueue(queue: ConsumeQueue): Promise<Size> {
-    const offsets = this.#parts.owner.census?.liveOf(queue) ?? this.#parts.spent.liveOf(queue)
+    const offsets = this.#parts.owner.census?.liveOf(queue) ?? this.#parts.obsolete.liveOf(queue)
     if (offsets) return this.#ofOwned(queue, offsets)
     const { start } = this.#parts.views.of(queue, 'all')
     const { logFrom, older } = this.#placesOf(queue, start)

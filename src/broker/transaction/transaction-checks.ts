@@ -226,7 +226,7 @@ export class TransactionChecks {
     ])
     const topic = this.#store.topic(SystemTopic.TRANS_HALF)
     const changes = { topic, queueId: 0, set, preparedTransactionOffset: originMark(origin), transaction: 0 }
-    this.#store.passHeld('routing', () => this.#copier.copy(record, changes, waiter, origin))
+    this.#store.appendIfHoldingLog('routing', () => this.#copier.copy(record, changes, waiter, origin))
   }
 
   #park(half: HalfMessage): void {
@@ -240,7 +240,9 @@ export class TransactionChecks {
     const changes = { topic: queues, queueId: 0, preparedTransactionOffset: originMark(origin) }
     if (this.#table.end(origin, 'PARKED') !== 'end') return
     try {
-      this.#store.passHeld('routing', () => this.#copier.copy(record, changes, this.#parked, origin))
+      this.#store.appendIfHoldingLog('routing', () =>
+        this.#copier.copy(record, changes, this.#parked, origin),
+      )
     } catch (error) {
       this.#table.failed(origin)
       throw error

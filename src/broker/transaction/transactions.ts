@@ -232,7 +232,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
 
   #commit({ origin, physicalOffset }: HalfMessage): void {
     try {
-      this.#parts.store.passHeld('routing', () =>
+      this.#parts.store.appendIfHoldingLog('routing', () =>
         this.#halves.commit(physicalOffset, this.#committed, origin),
       )
     } catch (error) {

@@ -64,7 +64,7 @@ type Outcome = 'freed' | 'held' | 'growing' | 'exhausted'
 
 /** Frees the space of dead records that share files with live ones (docs/internals/store.md#reclaiming-space). */
 export class Reclaimer {
-  /** See `planWayOut`. */
+  /** See `planEarlySort`. */
   sortsEarly = false
   /** Size of the live records in the log, as of the last step. */
   liveLogBytes = 0

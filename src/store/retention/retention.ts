@@ -4,6 +4,7 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
+import { planEarlySort } from './early-sort-plan.ts'
 import type { Keeper } from './keeper.ts'
 import { LogAges, type TimedStore } from './log-ages.ts'
 import { QueuePacker } from './queue-packer.ts'
@@ -19,7 +20,6 @@ import {
   usedRatioOf,
 } from './retention-plan.ts'
 import { type SortedFile, sortedFilesOf } from './sorted-files.ts'
-import { planWayOut } from './way-out-plan.ts'
 
 const INTERVAL_MS = 10_000
 
@@ -33,7 +33,7 @@ const INDEX_PART = 1 / 8
 const DEAD_INDEX_PART = 1 / 4
 
 /** Space for sorting records, as a multiple of their size. */
-const SORT_FACTOR = 1.5
+const SORT_SPACE_FACTOR = 1.5
 
 const LARGE_FILE_TEXT =
   'One log file does not fit, so no retention can free space. Add space, or begin a new store with a smaller mappedFileSizeCommitLog'
@@ -128,9 +128,9 @@ export class Retention {
   /** Free space that sends must leave, because no log file could be freed without it. */
   get sortBytes(): number {
     const { fileBytes, fileCount } = this.#log.files
-    if (this.#parts.store.isTiered) return SORT_FACTOR * fileBytes
+    if (this.#parts.store.isTiered) return SORT_SPACE_FACTOR * fileBytes
     const isDue = this.#reclaimer.sortsEarly && fileCount > 1 && this.#mayEndFile
-    return isDue ? SORT_FACTOR * Math.min(fileBytes, this.#reclaimer.liveLogBytes) : 0
+    return isDue ? SORT_SPACE_FACTOR * Math.min(fileBytes, this.#reclaimer.liveLogBytes) : 0
   }
 
   /** What an operator can do about a full disk, to be added to its refusal. */
@@ -169,13 +169,13 @@ export class Retention {
     return isAlone && !deletesForSpace && keeper?.canSort === true
   }
 
-  #keepWayOut(): void {
+  #sortEarlyIfDue(): void {
     const { deletesForSpace } = this.#parts.store
     const { end, files } = this.#log
     const { fileBytes, fileCount } = files
     const space = logSpaceOf(this.#host.disk, this.#settings)
     const state = { space, fileBytes, fileCount, newestBytes: end % fileBytes, isRefusing: this.#isRefusing }
-    const { endsFile, sorts } = planWayOut(state, this.#settings.retention)
+    const { endsFile, sorts } = planEarlySort(state, this.#settings.retention)
     this.#reclaimer.sortsEarly = sorts && !deletesForSpace
     if (endsFile && this.#mayEndFile) this.#parts.endFile()
   }
@@ -274,7 +274,7 @@ export class Retention {
     const { minOffset } = this.#log
     if (store.keeper?.hasRules || this.#isFileTooLarge)
       this.#checkFileSize(logSpaceOf(this.#host.disk, this.#settings))
-    this.#keepWayOut()
+    this.#sortEarlyIfDue()
     const isFilling = this.#isRefusing || this.#reclaimer.pressure() !== 'none'
     if (store.keeper?.hasRules && (isAsked || isFilling)) await store.keeper.moveStarts()
     if (isFilling) await this.#findHolders()

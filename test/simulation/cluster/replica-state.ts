@@ -58,13 +58,13 @@ function sortedDifferenceOf(brokers: readonly Broker[], from: number): string | 
 
 /** Describes the records from a range of the log that each replica must have, however far it has sorted or compacted. */
 function* liveRecords(
-  { policies, queues, spent, store, views }: Broker,
+  { policies, queues, obsolete, store, views }: Broker,
   topic: string,
   { end, from }: Range,
 ): Generator<string> {
   if (!store.queues.has(topic) || policies.of(topic).isCompacted) return
-  // each replica frees the spent records of a state topic at its own time
-  const neededFrom = spent.topics.find((each) => each.topic === topic)?.neededFrom() ?? 0
+  // each replica frees the obsolete records of a state topic at its own time
+  const neededFrom = obsolete.topics.find((each) => each.topic === topic)?.neededFrom() ?? 0
   for (const queue of store.queues.allOf(topic))
     for (let offset = Math.max(views.of(queue).start, neededFrom); offset < queue.maxOffset; offset++) {
       const position = queue.entrySync(offset)?.physicalOffset ?? -1

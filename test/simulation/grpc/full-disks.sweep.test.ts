@@ -150,7 +150,7 @@ describe('an acknowledgement that was confirmed survives a kill', () => {
     [
       'if another program takes each free block',
       (site: Site) => {
-        for (const { disk } of site.machines) disk.hasGreedyProgram = true
+        for (const { disk } of site.machines) disk.isFilledExternally = true
       },
     ],
   ] as const)

@@ -69,12 +69,12 @@ export function fillDisk({ capacityBytes, disk }: Machine, way: number): () => v
   const space = disk.space.bind(disk)
   const { totalBytes, freeBytes } = space('/')
   const leftBytes = Math.floor(0.07 * totalBytes)
-  if (way % 4 === 0) disk.hasGreedyProgram = true
+  if (way % 4 === 0) disk.isFilledExternally = true
   else if (way % 4 === 1)
     disk.space = (path) => ({ totalBytes, freeBytes: Math.min(space(path).freeBytes, leftBytes) })
   else disk.capacityBytes = totalBytes - freeBytes + way * 4096
   return () => {
-    Object.assign(disk, { capacityBytes, hasGreedyProgram: false })
+    Object.assign(disk, { capacityBytes, isFilledExternally: false })
     Reflect.deleteProperty(disk, 'space')
   }
 }

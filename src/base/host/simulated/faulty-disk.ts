@@ -99,9 +99,9 @@ export class FaultyDisk implements Disk {
     this.#live.capacityBytes = capacityBytes
   }
 
-  /** See `MemoryDisk.hasGreedyProgram`. A copy of the disk has none. */
-  set hasGreedyProgram(hasOne: boolean) {
-    this.#live.hasGreedyProgram = hasOne
+  /** See `MemoryDisk.isFilledExternally`. It is false for a copy of the disk. */
+  set isFilledExternally(isFilled: boolean) {
+    this.#live.isFilledExternally = isFilled
   }
 
   /**

@@ -25,7 +25,7 @@ export class MemoryDisk implements Disk {
   /** Can be changed at any time, to fill the disk or to free space. */
   capacityBytes: number | undefined
   /** Whether another program takes each block as soon as it is free. */
-  hasGreedyProgram = false
+  isFilledExternally = false
   readonly tree: FileTree
   readonly #clock: Pick<Clock, 'nowMs'>
   readonly #locks = new Set<FileNode>()
@@ -147,7 +147,7 @@ export class MemoryDisk implements Disk {
   space(path: string): DiskSpace {
     if (!this.tree.find(path, 'statfs')) throw errnoError('ENOENT', 'statfs', path)
     const totalBytes = this.capacityBytes ?? UNLIMITED_BYTES
-    if (this.hasGreedyProgram) return { totalBytes, freeBytes: 0 }
+    if (this.isFilledExternally) return { totalBytes, freeBytes: 0 }
     return { totalBytes, freeBytes: Math.max(0, totalBytes - this.#pagesUsed * PAGE_BYTES) }
   }
 
@@ -172,7 +172,7 @@ export class MemoryDisk implements Disk {
   change<Result>(node: FileNode, change: (newPagesMax: number) => Result): Result {
     const pagesBefore = node.image.pageCount
     const pagesMax = Math.floor((this.capacityBytes ?? Number.POSITIVE_INFINITY) / PAGE_BYTES)
-    const result = change(this.hasGreedyProgram ? 0 : Math.max(0, pagesMax - this.#pagesUsed))
+    const result = change(this.isFilledExternally ? 0 : Math.max(0, pagesMax - this.#pagesUsed))
     this.#pagesUsed += node.image.pageCount - pagesBefore
     node.modifiedMs = this.#clock.nowMs()
     return result

@@ -125,7 +125,7 @@ describe('groups of Kafka clients', () => {
     const disk = new FaultyDisk({ clock, capacityBytes: 32 * 1024 * 1024 })
     const kafka = await open(t, { host: testHost(disk, clock) })
     await clock.advance(2000)
-    disk.hasGreedyProgram = true
+    disk.isFilledExternally = true
     const metadataOf = (count: number): string => String(count).padEnd(1000)
     let count = 0
     for (; count < 100 && (await commit(kafka, OUTSIDER, 3, metadataOf(count))) === ErrorCode.NONE; count++)
@@ -136,7 +136,7 @@ describe('groups of Kafka clients', () => {
       host: testHost(disk.copy(), new VirtualClock(clock.nowMs())),
     })
     assert.deepEqual(await committed(next), [3, metadataOf(count - 1)])
-    disk.hasGreedyProgram = false
+    disk.isFilledExternally = false
     await clock.advance(2000)
     assert.equal(await commit(kafka, OUTSIDER, 4), ErrorCode.NONE)
   })

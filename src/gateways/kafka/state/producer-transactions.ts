@@ -5,7 +5,7 @@ import type { StoredTable } from '../../../broker/metadata/metadata.ts'
 import type { StateLogParts } from '../../../broker/metadata/state-log.ts'
 import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
 import type { Confirmations } from '../../../broker/replication/confirmations.ts'
-import type { SpentRecords } from '../../../broker/retention/spent-records.ts'
+import type { ObsoleteRecords } from '../../../broker/retention/obsolete-records.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
 import type { CopyPromises } from './copy-promises.ts'
@@ -57,7 +57,7 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts, LostR
   readonly ids: ProducerIds
   readonly promises: CopyPromises
   readonly slots: Slots
-  readonly spent: SpentRecords
+  readonly obsolete: ObsoleteRecords
   readonly topics: TopicTable
 }
 
@@ -102,7 +102,7 @@ export class ProducerTransactions {
       revise: (state) => ({ ...state, offsets: this.pendingOffsets.validOf(state.offsets) }),
       stored: (state) => this.#stored(state),
     })
-    parts.spent.topics.push({
+    parts.obsolete.topics.push({
       topic: TRANSACTION_TABLE.topic,
       neededFrom: () => this.#table.neededFrom,
       neededOffsets: () => [

@@ -112,10 +112,10 @@ describe('a commit', () => {
   it('is refused if a full disk has no block left for it', async (t) => {
     const { gateway, old } = await setUp(t)
     // the store has not had the time to take its reserves
-    Object.assign(gateway.test.host.disk, { hasGreedyProgram: true })
+    Object.assign(gateway.test.host.disk, { isFilledExternally: true })
     await gateway.test.clock.advance(1000)
     assert.equal(await old.commit(3), ResponseCode.SERVICE_NOT_AVAILABLE)
-    Object.assign(gateway.test.host.disk, { hasGreedyProgram: false })
+    Object.assign(gateway.test.host.disk, { isFilledExternally: false })
     await gateway.test.clock.advance(1000)
     assert.equal(await old.commit(3), ResponseCode.SUCCESS)
   })

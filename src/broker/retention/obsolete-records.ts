@@ -29,7 +29,7 @@ interface Census {
 }
 
 /** Finds the records of state topics that no start or takeover needs. Each replica does so from its own tables. */
-export class SpentRecords {
+export class ObsoleteRecords {
   /** By topic. It is replaced, and never changed. */
   live: Census['live'] = new Map()
   readonly topics: StateTopic[] = []

@@ -4,7 +4,7 @@ import { pressureOf } from './reclaim-plan.ts'
 import { FREE_BYTES_MIN } from './retention-plan.ts'
 
 /** The newest file ends while this multiple of its records is free: producers continue until it is sorted. */
-const SORT_FACTOR = 3
+const END_FILE_FACTOR = 3
 
 /** While messages are refused, the newest file ends if it has this share of the disk. */
 const REFUSING_PART = 1 / 200
@@ -22,11 +22,11 @@ export interface LogState {
 }
 
 /**
- * Keeps a way out for a store that deletes nothing for space. Only the oldest log file can be freed, never the newest,
+ * Ensures that a store that deletes nothing for space can still free it. Only the oldest log file can be freed, never the newest,
  * and sorting needs space for the records that stay. If the space above the limit is too small for that, the log is
  * sorted before the disk is full. Segments are small, and can be freed in any order.
  */
-export function planWayOut(
+export function planEarlySort(
   state: LogState,
   settings: RetentionSettings,
 ): { sorts: boolean; endsFile: boolean } {
@@ -35,7 +35,7 @@ export function planWayOut(
   const spareBytes = totalBytes * (1 - settings.warningRatio)
   const isTight = spareBytes < 2 * fileBytes && pressureOf(space, fileBytes, settings) !== 'none'
   const sorts = isTight && settings.freesDeletedTopics !== false
-  const isLastChance = sorts && newestBytes > spareBytes / 2 && freeBytes < SORT_FACTOR * newestBytes
+  const isLastChance = sorts && newestBytes > spareBytes / 2 && freeBytes < END_FILE_FACTOR * newestBytes
   const isDue = newestBytes > REFUSING_PART * totalBytes && (isLastChance || isRefusing)
   return {
     sorts,
