@@ -47,8 +47,8 @@ export interface StoreReport {
 /** A complete message that a start or a rebuild has cut off the log. */
 export interface SetAsideMessage {
   readonly message: MessageExt
-  /** Whether it is from a segment, which has only committed records, and no markers. */
-  readonly isSorted?: boolean
+  /** Whether it counts as committed without a marker: segments drop the markers of ended transactions. */
+  readonly isCommitted?: boolean
   /** Marks this message, and all before it in the same file, as restored. */
   restored(): void
 }

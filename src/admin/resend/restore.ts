@@ -27,6 +27,9 @@ interface Target {
   readonly delay?: readonly [name: string, value: string]
 }
 
+/** The indexes of the messages of each open transaction in a queue, by producer id. */
+type OpenIndexes = Map<number, number[]>
+
 /** Results for one topic. */
 export interface RestoreCounts {
   readonly topic: string
@@ -57,11 +60,13 @@ export function* committedOnly(
   { warn }: Pick<VerbContext, 'warn'>,
   read: () => Iterable<SetAsideMessage>,
 ): Generator<SetAsideMessage> {
-  const { committedCount, uncommitted } = transactionsIn(read())
+  const { committedCount, uncommitted, unendedCount } = transactionsIn(read())
   if (committedCount > 0)
     warn(
       `Kafka transactions have written ${committedCount} of these messages. They are restored as plain messages, and a transaction that began before the cut only in part`,
     )
+  if (unendedCount > 0)
+    warn(`Left out ${unendedCount} messages of Kafka transactions whose end is not in these files`)
   let index = 0
   for (const each of read()) if (!uncommitted.has(index++)) yield each
 }
@@ -69,39 +74,51 @@ export function* committedOnly(
 /** `uncommitted` has indexes, because two cuts can have the same offsets. */
 function transactionsIn(messages: Iterable<SetAsideMessage>): {
   committedCount: number
+  unendedCount: number
   uncommitted: ReadonlySet<number>
 } {
   const uncommitted = new Set<number>()
-  const open = new Map<string, number[]>()
+  const queues = new Map<string, { next: number; open: OpenIndexes }>()
   const [mark, properties] = [new ProducerMark(), new PropertyScan()]
-  let [index, markedCount] = [-1, 0]
-  for (const { isSorted, message } of messages) {
-    const { propertiesBytes, queueId, topic } = message
+  let [index, markedCount, unendedCount] = [-1, 0, 0]
+  for (const { isCommitted, message } of messages) {
+    const { propertiesBytes } = message
+    const open = openBefore(message, queues)
     index++
     properties.read(propertiesBytes, 0, propertiesBytes.length)
     if (!mark.read(properties) || mark.kind === 'plain') continue
     markedCount++
-    if (isSorted && !mark.isMarker) continue
+    if (isCommitted && !mark.isMarker) continue
     uncommitted.add(index)
-    for (const each of committedBy(mark, { index, key: `${mark.producerId} ${topic} ${queueId}` }, open))
-      uncommitted.delete(each)
+    const ended = endedBy(mark, index, open)
+    unendedCount += Number(!mark.isMarker) - ended.length
+    if (mark.kind === 'commit') for (const each of ended) uncommitted.delete(each)
   }
-  return { committedCount: markedCount - uncommitted.size, uncommitted }
+  return { committedCount: markedCount - uncommitted.size, unendedCount, uncommitted }
 }
 
-/** Updates the open transactions with a marked message. Returns the indexes of the messages that it commits. */
-function committedBy(
-  mark: ProducerMark,
-  { index, key }: { index: number; key: string },
-  open: Map<string, number[]>,
-): readonly number[] {
-  const indexes = open.get(key) ?? []
-  if (mark.isMarker) open.delete(key)
-  else {
-    indexes.push(index)
-    open.set(key, indexes)
+/** A gap in a queue can have had an abort, so the transactions before it never end. */
+function openBefore(
+  { queueId, queueOffset, topic }: MessageExt,
+  queues: Map<string, { next: number; open: OpenIndexes }>,
+): OpenIndexes {
+  const key = `${topic} ${queueId}`
+  const queue = queues.get(key)
+  const open = queue?.next === queueOffset ? queue.open : new Map<number, number[]>()
+  queues.set(key, { next: queueOffset + 1, open })
+  return open
+}
+
+/** Updates the open transactions with a marked message. Returns the indexes of the messages that it commits or aborts. */
+function endedBy(mark: ProducerMark, index: number, open: OpenIndexes): readonly number[] {
+  const indexes = open.get(mark.producerId) ?? []
+  if (mark.isMarker) {
+    open.delete(mark.producerId)
+    return indexes
   }
-  return mark.kind === 'commit' ? indexes : []
+  indexes.push(index)
+  open.set(mark.producerId, indexes)
+  return []
 }
 
 /**

@@ -88,9 +88,10 @@ function* sortedAside(
       log.warn({ path: pathOf(missing) }, 'a segment is damaged or missing; its messages are left out')
     // the segments of another rebuild get another note
     const path = `${rootDir}/${segments.all[0]?.name}`
-    for (const { at, buffer, physicalOffset } of segments.messages(restoredIn(disk, path))) {
+    for (const record of segments.messages(restoredIn(disk, path))) {
+      const { at, buffer, physicalOffset } = record
       const restored = (): void => noteRestored(disk, path, physicalOffset + 1)
-      yield { message: decodeMessage(buffer, at), isSorted: true, restored }
+      yield { message: decodeMessage(buffer, at), isCommitted: !segments.isUndecided(record), restored }
     }
   } finally {
     segments.close()

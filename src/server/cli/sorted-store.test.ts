@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { committedOnly } from '../../admin/resend/restore.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { TEST_TOPIC, TestProducers } from '../../broker/test-kit/test-producers.ts'
 import { sortEarly } from '../../broker/test-kit/test-reclaim.ts'
 import { setAside } from '../../store/copy/replaced-files.ts'
 import { deleteBelow } from '../../store/files/delete-below.ts'
@@ -22,6 +24,11 @@ async function sorted(): Promise<BrokerFixture> {
   await test.send({ topic: 't', body: 'g' })
   await test.close()
   return test
+}
+
+function setSegmentsAside({ disk }: BrokerFixture['host']): void {
+  for (const dir of ['commitlog/segments', 'ternmq/segment-manifest'])
+    setAside(disk, { rootDir: '/store', dir: `/store/${dir}`, target: `/store/ternmq/expired/${dir}` })
 }
 
 describe('the sorted messages of a stopped broker', () => {
@@ -74,13 +81,39 @@ describe('the sorted messages of a stopped broker', () => {
     const { host } = await sorted()
     const tool = storeTool(host)
     assert.deepEqual([...tool.setAside('/store')], [])
-    for (const dir of ['commitlog/segments', 'ternmq/segment-manifest'])
-      setAside(host.disk, { rootDir: '/store', dir: `/store/${dir}`, target: `/store/ternmq/expired/${dir}` })
+    setSegmentsAside(host)
     for (const expected of ['abcdef', 'def', '']) {
       const left = [...tool.setAside(tool.segmentsAside('/store') ?? '')]
       assert.equal(left.map(({ message }) => message.body).join(''), expected)
       left[2]?.restored()
     }
+  })
+
+  it('are restored only if their transaction is committed', async () => {
+    const test = BrokerFixture.open({ store })
+    const producers = new TestProducers(test)
+    test.topic(TEST_TOPIC, 1)
+    await producers.sendOpen(2, 'first')
+    await producers.end(2, 'commit')
+    await producers.sendOpen(1, 'open')
+    await producers.sendOpen(2, 'aborted')
+    await producers.end(2, 'abort')
+    await producers.sendOpen(2, 'behind')
+    await producers.end(2, 'commit')
+    await sortEarly(test)
+    await test.close()
+    setSegmentsAside(test.host)
+    const all = [...storeTool(test.host).setAside('/store/ternmq/expired')]
+    const warnings: string[] = []
+    const restoredOf = (messages: typeof all): string[] =>
+      [...committedOnly({ warn: (text) => warnings.push(text) }, () => messages)].map(({ message }) =>
+        String(message.body),
+      )
+    assert.deepEqual(restoredOf(all), ['first', 'behind'])
+    assert.match(warnings.join(), /Left out 1 messages/)
+    // damage has taken the abort
+    const abortAt = all.findIndex(({ message }) => String(message.body) === 'aborted') + 1
+    assert.deepEqual(restoredOf(all.toSpliced(abortAt, 1)), ['first', 'behind'])
   })
 
   it('show that a store is not empty, and that its log is lost', async () => {

@@ -57,7 +57,7 @@ export class OfflineSegments {
     return this.#table.segments
   }
 
-  /** The messages between two log positions, in the order of the log. Each is valid until the next one. */
+  /** The messages between two log positions, in the order of the log. Each is valid until the next one. See `isUndecided`. */
   messages(from = 0, end = Number.POSITIVE_INFINITY): Generator<RecordScan> {
     return byPosition(this.messagesByQueue(from, end))
   }
@@ -66,6 +66,11 @@ export class OfflineSegments {
   messagesByQueue(from: number, end: number): Generator<RecordScan>[] {
     const queues = [...this.#table.queues()].filter(({ topic }) => topic !== TRACE_TOPIC)
     return queues.map((queue) => this.#messagesIn(this.#table.runsOf(queue), from, end))
+  }
+
+  /** Whether a message is from an undecided run, and so can be aborted, open or a marker. */
+  isUndecided(message: RecordScan): boolean {
+    return message.queueOffset >= (this.#table.undecidedOf(message)[0]?.from ?? Number.POSITIVE_INFINITY)
   }
 
   /** Reads a whole segment, and says what is wrong with it. */
