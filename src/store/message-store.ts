@@ -77,7 +77,7 @@ export class MessageStore extends StoreParts {
     try {
       this.watch.prepareStart()
       const hasLostSegments = yield* openingSegments(this.host, this)
-      const report = yield* this.start.recover(lostLog, format?.used)
+      const report = yield* this.start.recover(lostLog, format)
       if (hasLostSegments) yield* salvagingSegments(this.host, this)
       this.damaged.settled = SETTLED_DAMAGE_FILE.in(disk, rootDir).read() ?? []
       yield* this.checksums.open(report.scannedFrom, this.settings.committedEnd === undefined)

@@ -22,6 +22,7 @@ interface Parts {
   readonly damage: LogDamage
   /** End of missing files that only the queues know; otherwise 0. */
   readonly missingEnd: number
+  readonly deletesForSpace: boolean
 }
 
 /**
@@ -93,7 +94,7 @@ function expectMissing({ files, holes }: Parts, sizes: ReadonlyMap<number, numbe
 
 /**
  * Checksums are deleted before their log file, so they show which files are missing before the first one. These count as
- * expired if an older program has used the store since, or if the disk has no space for them.
+ * expired if an older program has used the store since, or if the store would delete them again for space.
  */
 function firstStart(parts: Parts, found: number | undefined, noted: Positions | undefined): number {
   const { disk, files, settings } = parts
@@ -102,6 +103,7 @@ function firstStart(parts: Parts, found: number | undefined, noted: Positions | 
   while (summed.includes(first - files.fileBytes)) first -= files.fileBytes
   if (found === undefined || first === found) return first
   if (noted && noted.dispatched > 0) first = Math.min(Math.max(first, noted.logStart ?? found), found)
+  if (!parts.deletesForSpace) return first
   const space = logSpaceOf(disk, settings)
   const usedRatio = usedRatioOf({ ...space, freeBytes: space.freeBytes - (found - first) })
   return usedRatio > settings.retention.cleanForciblyRatio ? found : first

@@ -1,6 +1,7 @@
 import { bootMarkOf } from '../../base/boot-mark.ts'
 import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
+import { FIRST_LEVEL, type GroupFeatures } from '../../protocol/model/group-features.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { LogChecksums } from '../checksums/log-checksums.ts'
@@ -19,6 +20,7 @@ import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import { type MarkListener, NONE_MISPLACED } from '../dispatch/redispatch.ts'
 import type { Range } from '../files/range-set.ts'
 import type { IndexService } from '../index/index-service.ts'
+import { deletesForSpace } from '../retention/retention-plan.ts'
 import { SEGMENTS } from '../segments/segment-files.ts'
 import type { Segments } from '../segments/segments.ts'
 import type { StoreSettings } from '../store-settings.ts'
@@ -70,19 +72,19 @@ export class StoreStart {
     return damage.hasReplicas() && mayFetchFiles(host.disk, settings)
   }
 
-  *recover(lostLog: LostLog | undefined, usedFeatures: readonly string[] = []): Steps<RecoveryReport> {
+  *recover(lostLog: LostLog | undefined, features: GroupFeatures = FIRST_LEVEL): Steps<RecoveryReport> {
     const { abort, checkpointer, host, index, log, pipeline, queues, settings, tagsCode } = this.#parts
     const { disk, clock, log: logger } = host
     const { endsAt, rootDir } = settings
     const { inventory } = checkpointer
-    queues.hasBatches = hasBatchMark(disk, rootDir, usedFeatures)
+    queues.hasBatches = hasBatchMark(disk, rootDir, features.used)
     // the end of the log is checked and removed as after a crash
     const wasCleanStop = !abort.isThere && endsAt === undefined
     const wasSynced = wasCleanStop || (abort.isMarkedSynced && endsAt === undefined)
     const { mayBeTorn } = abort
     abort.write(settings.processId, !mayBeTorn)
     const missingEnd = this.#missingEnd(lostLog)
-    const noted = this.#loadLog(wasCleanStop, lostLog)
+    const noted = this.#loadLog(wasCleanStop, lostLog, features)
     const writtenEnd = this.#writtenEnd(noted, mayBeTorn)
     const positions = this.#lacksEnd(noted) ? noted : checkpointer.fitting(noted)
     checkpointer.notedOffset = positions?.dispatched ?? 0
@@ -124,7 +126,7 @@ export class StoreStart {
     })
     yield* this.#restoreExpiredEnds()
     this.#continueForeign(foreign)
-    this.#endUndeletion(usedFeatures)
+    this.#endUndeletion(features.used)
     checkpointer.recovered(report.wereQueuesRebuilt ? checkpointer.readPositions() : positions)
     this.isRecovering = false
     this.#noteDamage(report, report.end < writtenEnd || this.#wasLonger(report, noted))
@@ -269,7 +271,11 @@ export class StoreStart {
   }
 
   /** @returns the positions that the last process has saved */
-  #loadLog(wasCleanStop: boolean, lostLog: LostLog | undefined): Positions | undefined {
+  #loadLog(
+    wasCleanStop: boolean,
+    lostLog: LostLog | undefined,
+    features: GroupFeatures,
+  ): Positions | undefined {
     const { abort, checkpointer, damage, holes, host, log, logGuard, settings } = this.#parts
     const missingEnd = this.#missingEnd(lostLog)
     let noted = checkpointer.readPositions()
@@ -278,7 +284,10 @@ export class StoreStart {
       damage.load()
       if (this.isFetching)
         loadReplicaLog(
-          { disk: host.disk, settings, files: log.files, holes, damage, missingEnd },
+          {
+            ...{ disk: host.disk, settings, files: log.files, holes, damage, missingEnd },
+            deletesForSpace: deletesForSpace(settings.retention, features),
+          },
           noted,
           repairsFrom,
         )
