@@ -14,6 +14,7 @@ import { LazyList } from '../../protocol/json/lazy-json.ts'
 import type { FlushDiskType } from '../../store/store-settings.ts'
 import { testHost } from '../../store/test-kit/test-store.ts'
 import { Metadata, type MetadataTable } from './metadata.ts'
+import { MetadataJournal } from './metadata-journal.ts'
 
 /** A table that contains a list of words. */
 class Words implements MetadataTable {
@@ -497,6 +498,22 @@ describe('Metadata with a large table', () => {
     rounds.onChange('')
     await clock.advance(5000)
     assert.equal(started('ASYNC_FLUSH', disk.afterProcessKill()).rounds.begun, '2')
+  })
+
+  it('keeps the newer content of such a table if a full disk keeps the journal', async (t) => {
+    const { rounds, clock, disk, metadata } = started('ASYNC_FLUSH')
+    t.mock.method(MetadataJournal.prototype, 'mustContinue', function (this: MetadataJournal) {
+      this.flush()
+      return true
+    })
+    runToEnd(metadata.prepare('rounds.json', Buffer.from('{"rounds":["1","1"]}')))()
+    for (const round of ['2', '3']) {
+      await clock.advance(5000)
+      rounds.begun = round
+      rounds.onChange('')
+      await clock.advance(5000)
+    }
+    assert.equal(started('ASYNC_FLUSH', disk.afterProcessKill()).rounds.begun, '3')
   })
 
   it('loses no change when the power fails or the process is killed while it is written [sweep]', async () => {

@@ -114,8 +114,8 @@ export class Metadata {
   readonly #changed = new Set<StoredTable>()
   /** Changed tables whose changes are not lines of the journal. */
   readonly #unlined = new Set<StoredTable>()
-  /** Tables whose whole content is a line of a journal. */
-  readonly #taken = new Set<StoredTable>()
+  /** Tables whose whole content is a line of a journal, with `addedBytes` after that line. */
+  readonly #taken = new Map<StoredTable, number>()
   /** `addedBytes` of the journal when all files were last written, and when it was last synced. */
   #foldedBytes = 0
   #syncedBytes = 0
@@ -304,14 +304,18 @@ export class Metadata {
     const table = this.tableNamed(fileName)
     if (table.isOwn) return () => undefined
     const load = yield* prepareLoad(table, content)
-    const line = yield* encodeLine(LineKind.CONTENT + table.journalKind, content)
+    const line = yield* contentLineOf(table, content)
     return () => {
       load()
       this.#changed.add(table)
-      this.#taken.add(table)
       // a kill may come before the file is written, and older lines must not change the new content
-      this.#journal.addEncoded(line, table.syncsAtOnce)
+      this.#addContent(table, line, table.syncsAtOnce)
     }
+  }
+
+  #addContent(table: StoredTable, line: Buffer, syncsAtOnce: boolean): void {
+    this.#journal.addEncoded(line, syncsAtOnce)
+    this.#taken.set(table, this.#journal.addedBytes)
   }
 
   /**
@@ -382,6 +386,7 @@ export class Metadata {
     const table = this.#tableOf(line.toString('latin1', 1, 2))
     const load = table && (yield* prepareLoad(table, line.subarray(2)))
     load?.()
+    if (table) this.#taken.set(table, 0)
     return table
   }
 
@@ -494,9 +499,7 @@ export class Metadata {
     return (
       (this.#journal.addedBytes - this.#foldedBytes) * FILE_BYTES_PER_JOURNAL_BYTE >= fileBytes ||
       this.#waits >= WAITS_MAX ||
-      this.#hasFailed ||
-      // a start would replace the new file by the older content in the journal
-      [...this.#unlined].some((table) => this.#taken.has(table))
+      this.#hasFailed
     )
   }
 
@@ -519,6 +522,9 @@ export class Metadata {
 
   /** @param isWhole whether these are all changed tables, so that the journals can be deleted */
   async #write(tables: readonly StoredTable[], isWhole: boolean): Promise<void> {
+    // the journals may stay, and a start would replace the new file by their older content
+    for (const table of tables.filter((each) => this.#unlined.has(each) && this.#taken.has(each)))
+      this.#addContent(table, runToEnd(contentLineOf(table, fastJsonBytes(table.content()))), false)
     // begin a journal first, so that the files include everything in the older journals
     const continues = this.#journal.mustContinue(() => this.#files.isDiskTight)
     const number = continues ? this.#journal.number : this.#journal.begin()
@@ -527,7 +533,6 @@ export class Metadata {
       this.#foldedBytes = this.#journal.addedBytes
       this.#isRetry = this.#hasFailed
       this.#hasFailed = false
-      this.#taken.clear()
     }
     // take the content now, so that the files match the older journals exactly: with newer content, a
     // power failure could keep only some changes of a turn
@@ -549,7 +554,13 @@ export class Metadata {
         areAllWritten = false
         this.#writeFailed([table], error)
       })
-    if (isWhole && areAllWritten) await this.#journal.deleteOlder(number)
+    if (!isWhole || !areAllWritten) return
+    await this.#journal.deleteOlder(number)
+    if (!continues) this.#forgetFolded()
+  }
+
+  #forgetFolded(): void {
+    for (const [table, end] of this.#taken) if (end <= this.#foldedBytes) this.#taken.delete(table)
   }
 
   /**
@@ -598,6 +609,10 @@ function refuseTable(name: string): never {
     'storeTooNew',
     `this version does not know the table ${name} of its group. Upgrade this broker`,
   )
+}
+
+function contentLineOf({ journalKind }: StoredTable, content: Buffer): Steps<Buffer> {
+  return encodeLine(LineKind.CONTENT + journalKind, content)
 }
 
 function versionLineOf({ dataVersion = DATA_VERSION_ZERO, journalKind }: StoredTable): string {
