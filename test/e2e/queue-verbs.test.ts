@@ -193,6 +193,35 @@ describe('the commands for queues', () => {
     assert.match((await cli.sees('doctor --read-only', 'finding')).join(), /Warning: only AMQP/)
   })
 
+  it('name a queue that fills the disk only to users who may list it', async (t) => {
+    const { cli, system } = await start(t, GUARDED)
+    cli.credentials = ROOT
+    await cli.does(
+      'acl create-user watcher --password watcher-secret',
+      'acl grant User:watcher Cluster:* Get',
+      'queue create payroll',
+      `queue send payroll ${'x'.repeat(4096)}`,
+    )
+    const { broker } = system
+    assert(broker)
+    t.mock.method(broker.store, 'diskUsedRatio', () => 0.8)
+    await broker.holders.update()
+    const seenBy = async (credentials: typeof ROOT): Promise<string> => {
+      const { admin } = await system.client(credentials)
+      const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
+      return String((await admin.ask(`127.0.0.1:${system.brokerAddress.port}`, request)).body)
+    }
+    assert.match(await seenBy(ROOT), /ternmq queue purge payroll/)
+    // alerts have the second text
+    for (const text of [
+      await seenBy({ accessKey: 'watcher', secretKey: 'watcher-secret' }),
+      broker.holders.text,
+    ]) {
+      assert.match(text, /queue 4[\d.]* KiB \(name not shown\)/)
+      assert.doesNotMatch(text, /payroll/)
+    }
+  })
+
   it('refuse each request of a user without permissions', async (t) => {
     const { cli, system } = await start(t, GUARDED)
     cli.credentials = ROOT

@@ -24,8 +24,9 @@ const POOLS: readonly (readonly [string, number])[] = [
 /**
  * Returns the state of a broker (GET_BROKER_RUNTIME_INFO) under RocketMQ's names, with all values
  * as text.
+ * @param holdersText see `SpaceHolders.textFor`
  */
-export function runtimeInfo(broker: Broker): Map<string, string> {
+export function runtimeInfo(broker: Broker, holdersText?: string): Map<string, string> {
   return new Map<string, string>([
     ...identity(broker),
     ...puts(broker),
@@ -33,7 +34,7 @@ export function runtimeInfo(broker: Broker): Map<string, string> {
     ...totals(broker),
     ...log(broker),
     ...disk(broker),
-    ...holders(broker),
+    ...holders(broker, holdersText),
     ...pools(),
     ...delays(broker),
     ...timers(broker),
@@ -248,7 +249,8 @@ function tier({ store, tiering }: Broker): Pairs {
 }
 
 /** Not in RocketMQ. Only present while the disk fills. */
-function holders({ holders: { text }, refusal: reason, store }: Broker): Pairs {
+function holders(broker: Broker, text = broker.holders.text): Pairs {
+  const { refusal: reason, store } = broker
   const isFilling = reason !== undefined || store.diskUsedRatio() >= store.settings.retention.maxUsedRatio
   return isFilling && text !== '' ? [['diskHolders', text]] : []
 }

@@ -7,12 +7,19 @@ import { privateStreamTopicOf, streamTopicOf } from './topics/host-topics.ts'
 export function* hostHolders(hosts: VirtualHosts, sizes: TopicSizes): Iterable<SpaceHolder> {
   for (const host of hosts.all()) {
     const vhost = host.name === '/' ? [] : [`--vhost=${host.name}`]
+    const owner = { vhost: host.name }
     for (const queue of host.queues.all()) {
       const { bytes, name } = queue
       const command = (verb: string): string[] => ['ternmq', 'queue', verb, ...vhost, '--', name]
       yield host.queues.typeOf(queue) === 'stream'
-        ? { kind: 'stream', name, bytes: streamBytes(sizes, host.name, name), command: command('delete') }
-        : { kind: 'queue', name, bytes, command: command('purge') }
+        ? {
+            kind: 'stream',
+            name,
+            owner,
+            bytes: streamBytes(sizes, host.name, name),
+            command: command('delete'),
+          }
+        : { kind: 'queue', name, owner, bytes, command: command('purge') }
     }
   }
 }

@@ -20,6 +20,8 @@ export interface SpaceHolder {
   readonly bytes: number
   /** The words of the command that frees the space, without quotes. A `--` before the last one is shown only if necessary. */
   readonly command: readonly string[]
+  /** Where a user needs rights to see the name. Without it, `Get` on the cluster is enough. */
+  readonly owner?: { readonly vhost: string } | { readonly topics: readonly string[] }
 }
 
 /** A `slave` serves consumers. A Raft `follower` changes nothing but what its group commits. */

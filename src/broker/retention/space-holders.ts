@@ -32,7 +32,7 @@ interface Parts {
 /** Finds the largest holders of disk space, for alerts and refusals. Features report theirs in `BrokerFeature.holders`. */
 export class SpaceHolders implements HolderSurvey {
   readonly #parts: Parts
-  #largest = ''
+  #largest: readonly SpaceHolder[] = []
   #others = ''
   #restsUntilMs = 0
 
@@ -40,13 +40,22 @@ export class SpaceHolders implements HolderSurvey {
     this.#parts = parts
   }
 
-  /** Sentences with all names, for operators. Empty before the first survey. */
+  /** Sentences for any user with `Get` on the cluster. Empty before the first survey. */
   get text(): string {
-    return [this.#others, this.#largest].filter(Boolean).join('. ')
+    return this.textFor(this.#parts.isOpenToAll)
+  }
+
+  /** @param sees whether the reader may see the name of a holder that has an owner */
+  textFor(sees: (holder: SpaceHolder) => boolean): string {
+    const named = this.#largest.map((each) =>
+      !each.owner || sees(each) ? textOf(each) : `${each.kind} ${sizeText(each.bytes)} (name not shown)`,
+    )
+    const largest = `The largest holders, with the commands that delete their messages: ${named.join(', ')}`
+    return [this.#others, named.length > 0 && largest].filter(Boolean).join('. ')
   }
 
   get advice(): string {
-    if (this.#parts.isOpenToAll() || this.#largest === '') return this.text
+    if (this.#parts.isOpenToAll() || this.#largest.length === 0) return this.text
     return [this.#others, 'An operator finds the largest holders with: ternmq doctor']
       .filter(Boolean)
       .join('. ')
@@ -66,11 +75,7 @@ export class SpaceHolders implements HolderSurvey {
         const known = [...(byKind.get(holder.kind) ?? []), holder]
         byKind.set(holder.kind, known.sort(bySize).slice(0, NAMED_PER_KIND))
       }
-    const named = [...byKind.values()].flat().sort(bySize).map(textOf)
-    this.#largest =
-      named.length > 0
-        ? `The largest holders, with the commands that delete their messages: ${named.join(', ')}`
-        : ''
+    this.#largest = [...byKind.values()].flat().sort(bySize)
     this.#others = this.#othersText()
     this.#restsUntilMs = beganMs + (store.clock.monoMs() - beganMs) / SURVEY_PART
   }

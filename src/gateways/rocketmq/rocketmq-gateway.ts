@@ -3,7 +3,7 @@ import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { isHiddenCopy } from '../../broker/retry/copy-filter.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import type { HandlerFamily, Request } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
@@ -66,6 +66,8 @@ export interface RocketmqGatewayParts {
   readonly guard: GuardParts
   /** Returns fields of the extended runtime info, such as those about gRPC. Default: none. */
   readonly extendedFacts?: () => Readonly<Record<string, string>>
+  /** Returns the holders of disk space as the sender may see them. Default: `SpaceHolders.text`. */
+  readonly holdersFor?: (request: Request) => string
   /** Set at a Raft member. It has the connections instead of this gateway, and passes their requests in. */
   readonly memberPort?: MemberPort | undefined
 }
@@ -163,7 +165,7 @@ export class RocketmqGateway implements Gateway {
     if (!this.#memberPort) void this.#server.close()
   }
 
-  #addHandlers({ budget, config, extendedFacts }: RocketmqGatewayParts): void {
+  #addHandlers({ budget, config, extendedFacts, holdersFor }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const { senders } = dispatcher
     const broker = this.#broker
@@ -198,7 +200,13 @@ export class RocketmqGateway implements Gateway {
       connectionHandlers(broker, this.channels, budget),
       consumeProgressHandlers(broker, this.channels, senders),
       reportHandlers(broker, senders),
-      brokerInfoHandlers(broker, registration.claim, () => registration.groupBefore, extendedFacts),
+      brokerInfoHandlers(
+        broker,
+        registration.claim,
+        () => registration.groupBefore,
+        extendedFacts,
+        holdersFor,
+      ),
       registration.claim.handlers(),
       brokerConfigHandlers(config, broker),
       coldReadHandlers(broker, config),

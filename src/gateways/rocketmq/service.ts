@@ -14,6 +14,7 @@ import { relayHandlers } from './clients/relay-requests.ts'
 import { deviceHandlers } from './devices/device-requests.ts'
 import { Sources } from './guard/sources.ts'
 import { hostHandlers } from './hosts/host-requests.ts'
+import { holdersSeenBy } from './hosts/visit.ts'
 import { MemberPort } from './member/member-port.ts'
 import { memberHandlers } from './member/member-requests.ts'
 import { RocketmqGateway } from './rocketmq-gateway.ts'
@@ -41,10 +42,12 @@ export class RocketmqService implements Service {
     const { management } = this.#context
     const { config, leaders, originKey, showsSetting } = management
     const sources = new Sources(originKey)
-    const gateway = new RocketmqGateway(broker, {
+    const gateway: RocketmqGateway = new RocketmqGateway(broker, {
       ...{ turn, budget, cluster, config },
       guard: { access, sources, showsSetting },
       memberPort: this.#memberPort,
+      holdersFor: (request) =>
+        holdersSeenBy({ access, broker, management, senders: gateway.senders }, request),
       extendedFacts: () => ({
         [ADVERTISED_INFO]: endpointText(broker.settings.advertised),
         ...management.facts(),

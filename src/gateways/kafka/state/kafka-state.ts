@@ -109,6 +109,7 @@ export class KafkaState implements BrokerFeature {
       yield {
         kind: 'open transaction',
         name: id,
+        owner: { topics: Array.from(queues, ({ topic }) => topic) },
         bytes,
         command: [...tool, 'forceTerminateTransaction', `--transactionalId=${id}`],
       }

@@ -21,7 +21,7 @@ import { encodeReplicationStatus, type ReplicationStatus } from '../../../protoc
 import { putInt64 } from '../../../protocol/bytes/big-endian.ts'
 import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import { Language } from '../../../protocol/frame/language.ts'
-import type { HandlerFamily } from '../../../protocol/frame/request.ts'
+import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { DELETED_COUNT, RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { FastJson } from '../../../protocol/json/fastjson.ts'
@@ -49,19 +49,21 @@ export const brokerInfoRequests = {
  * (docs/protocol/requests.md#offsets-and-messages and #administration).
  * @param groupBefore see `ReplicationStatus`
  * @param extendedFacts returns fields of the runtime info that only a request with `EXTENDED_INFO` gets
+ * @param holdersFor returns the holders of disk space as the sender may see them
  */
 export function brokerInfoHandlers(
   broker: Broker,
   claim: Pick<NameClaim, 'conflict' | 'waitsFor'>,
   groupBefore: () => string | undefined = () => undefined,
   extendedFacts: () => Readonly<Record<string, string>> = () => ({}),
+  holdersFor?: (request: Request) => string,
 ): HandlerFamily {
   return {
     ...fileHandlers(broker),
     ...replicaHandlers(broker, () => ({ waitsFor: claim.waitsFor, groupBefore: groupBefore() })),
     [RequestCode.GET_BROKER_RUNTIME_INFO]: (request) => {
       const { language, version } = request
-      const info = runtimeInfo(broker)
+      const info = runtimeInfo(broker, holdersFor?.(request))
       // mqadmin prints all fields, and shall print the same as with RocketMQ. Older tools, such as
       // rocketmq-exporter, need this one
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')

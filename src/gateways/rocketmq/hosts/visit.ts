@@ -94,6 +94,15 @@ export class Visit implements Actor {
   }
 }
 
+/** The largest holders of disk space, with the names that the lists of queues and transactions would show to the sender. */
+export function holdersSeenBy(parts: VisitParts, request: Request): string {
+  return parts.broker.holders.textFor(({ name, owner }) =>
+    owner && 'vhost' in owner
+      ? new Visit(parts, request).sees(owner.vhost, name)
+      : (owner?.topics.some(parts.senders.readable(request)) ?? true),
+  )
+}
+
 /** Called before something is added. No client could use it, and the store would get a newer format. */
 export function requirePort({ broker, management }: VisitParts, protocol: string, usualPort: number): void {
   if (broker.catalogue.isJoined || management.protocols().some((each) => hasDataOf(each, protocol))) return
