@@ -81,18 +81,12 @@ export class SpaceHolders implements HolderSurvey {
   }
 
   *#topics({ topics }: StoreSize): Iterable<SpaceHolder> {
-    const hours = Math.floor(this.#parts.store.settings.retention.fileReservedHours / 2)
     for (const [name, size] of topics) {
       // queues, sessions and streams report these
       if (name === QUEUES_TOPIC || name.startsWith(PUBLIC_STREAM_PREFIX) || isHostTopic(name)) continue
       const bytes = localBytesOf(size)
       yield isSystemTopic(name)
-        ? {
-            kind: 'internal topic',
-            name,
-            bytes,
-            command: ['ternmq', 'broker', 'set', 'fileReservedTime', String(hours)],
-          }
+        ? { kind: 'internal topic', name, bytes, command: [] }
         : { kind: 'topic', name, bytes, command: ['ternmq', 'topic', 'purge', '--', name] }
     }
   }
@@ -115,6 +109,8 @@ function bySize(one: SpaceHolder, other: SpaceHolder): number {
 }
 
 function textOf({ bytes, command, kind, name }: SpaceHolder): string {
+  // a lower fileReservedTime would also shorten the retention of users' topics, and frees no message that waits
+  if (command.length === 0) return `${kind} ${name} ${sizeText(bytes)} (expires after its messages are due)`
   const isFlagLike = command.at(-1)?.startsWith('-') === true
   const words = command.filter((word) => word !== '--' || isFlagLike)
   const line = words.map(shellWord).join(' ')
