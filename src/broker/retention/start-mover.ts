@@ -182,7 +182,7 @@ export class StartMover implements BrokerFeature {
   }
 
   async #move(name: string, slices: WorkSlices): Promise<void> {
-    const { retained, policies, sizes, store, topics } = this.#parts
+    const { retained, policies, sizes, store, topics, views } = this.#parts
     const [topic, policy] = [topics.get(name), policies.of(name)]
     const { ownsExpiry, retentionBytes } = policy
     const retentionMs = keptMsOf(policy, ownsExpiry ? store.keptMs : Number.POSITIVE_INFINITY)
@@ -192,7 +192,8 @@ export class StartMover implements BrokerFeature {
       const bySize = Number.isFinite(retentionBytes)
         ? await sizes.startKeeping(queue, retentionBytes, this.#remote)
         : 0
-      starts.set(queue.queueId, Math.max(byTime, bySize))
+      // an open transaction keeps its records
+      starts.set(queue.queueId, Math.min(Math.max(byTime, bySize), views.of(queue, 'topic').stableEnd))
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (this.#parts.scope.isClosed) return
     }

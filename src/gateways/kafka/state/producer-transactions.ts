@@ -254,11 +254,11 @@ export class ProducerTransactions {
   lacksRecords(state: TransactionState): boolean {
     const queue = isClosing(state)
       ? undefined
-      : state.queues.find((each) => hasLostRecords(this.#parts, each))
+      : state.queues.find((each) => hasLostRecords(this.#parts, state.producerId, each))
     if (queue)
       this.#parts.log.warn(
         { transactionalId: state.id, topic: queue.topic, queueId: queue.queueId },
-        'aborting a Kafka transaction: its records were deleted before its commit. Check cleanFileForciblyEnable',
+        'aborting a Kafka transaction: its records were deleted before its commit, by a request or for space',
       )
     return queue !== undefined
   }

@@ -53,16 +53,33 @@ describe('A Kafka transaction whose records are deleted', () => {
     assert.deepEqual(await stage.read(['a', 'b']), [[], []])
   })
 
-  it('by the retention of their topic commits, as in Kafka', async (t) => {
+  for (const isFreed of [false, true])
+    it(`by a request is aborted at its commit${isFreed ? ', also when their space is freed' : ''}`, async (t) => {
+      const stage = await Stage.open(t)
+      const { test } = stage.kafka
+      const producer = await stage.producer()
+      await fill(producer, 'purged', 1)
+      test.broker.retained.starts.raise('out', new Map([[0, 1]]))
+      if (isFreed) await sortEarly(test)
+      assert.equal(await producer.end(true), PRODUCER_FENCED)
+    })
+})
+
+describe('An open Kafka transaction', () => {
+  it('keeps its records beyond the retention of their topic, until it ends', async (t) => {
     const stage = await Stage.open(t)
     const { test } = stage.kafka
+    const start = () => test.broker.views.at({ topic: 'out', queueId: 0 }, 'topic')?.start
     test.broker.policies.set('out', new Map([['retention.ms', '1000']]))
     const producer = await stage.producer()
     await fill(producer, 'expired', 1)
     await test.clock.advance(2000)
     await sortEarly(test)
-    assert.equal(test.broker.store.queues.existing('out', 0)?.localStart, 1)
+    assert.equal(start(), 0)
     assert.equal(await producer.end(true), NONE)
+    await test.clock.advance(2000)
+    await sortEarly(test)
+    assert.ok((start() ?? 0) > 0)
   })
 })
 
