@@ -34,6 +34,9 @@ import { storeStandingOf } from './store-standing.ts'
 /** A member that lacks older messages is not in sync. */
 const LAG_MS_MAX = 2000
 
+/** A member that has just stopped is still in the last reports of the others. Only a longer loss shows a broken link. */
+const LOST_MS = 2000
+
 const RECENT_MS = 600_000
 const ELECTIONS_MAX = 100
 
@@ -58,6 +61,8 @@ export class GroupView {
   #ledTerm = 0
   #electionCount = 0
   #electionsMs: number[] = []
+  /** Since when members have had no connection, by name. */
+  #lostMs = new Map<string, number>()
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -83,9 +88,11 @@ export class GroupView {
 
   get links(): MemberLinks {
     const lost = [...this.#parts.peers.values()].filter(({ isLinked, refusal }) => !isLinked && !refusal)
+    const nowMs = this.#parts.host.clock.monoMs()
+    this.#lostMs = new Map(lost.map(({ name }) => [name, this.#lostMs.get(name) ?? nowMs]))
     return {
       heard: this.#others.flatMap(({ isHeard, name }) => (isHeard ? name : [])),
-      lost: lost.map(({ name }) => name),
+      lost: [...this.#lostMs].flatMap(([name, sinceMs]) => (nowMs - sinceMs >= LOST_MS ? name : [])),
       leader: this.leader?.name ?? '',
     }
   }

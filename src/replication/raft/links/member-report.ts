@@ -26,7 +26,7 @@ export interface MemberHealthReport {
 /** The other members as one member sees them, by name. */
 export interface MemberLinks {
   readonly heard: readonly string[]
-  /** Those without a connection, unless one side refuses it. */
+  /** Those that have had no connection for a while, unless one side refuses it. */
   readonly lost: readonly string[]
   /** Empty if it knows no other member that leads. */
   readonly leader: string
