@@ -443,10 +443,6 @@ export class Metadata {
       if (!(yield* this.#files.isDamaged(table))) continue
       await this.#checkpointing
       if (this.#isStopped || writes !== this.#files.writesOf(table)) continue
-      this.#host.log.error(
-        { file: table.fileName },
-        'the file of a table differs from its twin; writing both again. Edit tables only while the broker is stopped',
-      )
       this.#files.reportRepair(table)
       this.#changed.add(table)
       await this.checkpoint()

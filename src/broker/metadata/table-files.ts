@@ -97,7 +97,12 @@ export class TableFiles {
   /** Reports that a damaged table is written again. A missing twin is no damage: a full disk gives it up. */
   reportRepair(table: FiledTable): void {
     const { path, twin } = this.#fileOf(table)
-    if (this.#host.disk.statSync(twin.path)) this.#host.fileRepairs?.add(path)
+    if (!this.#host.disk.statSync(twin.path)) return
+    this.#host.log.error(
+      { file: table.fileName },
+      'the file of a table differs from its twin; writing both again. Edit tables only while the broker is stopped',
+    )
+    this.#host.fileRepairs?.add(path)
   }
 
   /**
