@@ -379,7 +379,7 @@ describe('MessageStore whose disk fails to write', () => {
     const stuck = new Promise<void>((_, reject) => {
       fail = () => reject(Object.assign(new Error('EIO: i/o error'), { code: 'EIO' }))
     })
-    const end = disk.delay(calls('write', '/commitlog/'), () => stuck)
+    const end = disk.slowDown(calls('write', '/commitlog/'), () => stuck)
     const outcomes: string[] = []
     const note = ({ outcome }: AppendResult): number => outcomes.push(outcome)
     for (let i = 0; i < 10; i++) test.append({ topic: 'T', body: Buffer.alloc(10_000) }, note)

@@ -254,6 +254,7 @@ export abstract class StoreParts {
         this.onRolledBack()
       },
       onExtendFailed: () => this.watch.extendFailed(),
+      beforeWrite: () => this.watch.beforeWrite(),
       onWriteFailed: (error) => {
         // earlier written data may be lost too, and the next datasync may be long in coming
         if (this.log.isSuspect) this.checkpointer.mark.set(this.log.durableEnd)

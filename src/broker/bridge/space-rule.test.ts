@@ -125,4 +125,41 @@ describe('a broker that deletes nothing for space', () => {
     await test.crash()
     assert.deepEqual(await test.bodies('q'), ['c'.repeat(10_000)])
   })
+
+  for (const [fate, isTakenBefore] of [
+    ['stored', false],
+    ['rejected', true],
+  ] as const)
+    it(`keeps the blocks for acks when a larger message is ${fate}`, async (t) => {
+      const test = open(t, 4 * MIB, 64 * MIB)
+      test.run.topic('large')
+      const queue = test.queue('q')
+      for (const body of 'abc') test.send('', 'q', body)
+      await test.pass(2100)
+      test.run.disk.isFilledExternally = isTakenBefore
+      await Promise.allSettled([test.run.send('large', 1, 500_000)])
+      test.run.disk.isFilledExternally = true
+      await test.pass(2000)
+      let left = 2
+      test.consume(queue, (_, delivery) => left-- > 0 && delivery.ack())
+      await test.pass(2000)
+      await test.crash()
+      assert.deepEqual(await test.bodies('q'), ['c'])
+      assert.equal((await test.fixture.bodies('large')).length, isTakenBefore ? 0 : 1)
+    })
+
+  it('frees a large log file with little to keep, although another program has left little space', async (t) => {
+    const test = open(t, 512 * MIB)
+    for (const topic of ['orders', 'junk']) test.run.topic(topic)
+    const sent = await test.run.send('orders', 3, 1000)
+    await test.run.send('junk', 40, BODY.length)
+    await test.pass(11_000)
+    writeSparse(test.run.disk, '/other', Buffer.alloc(test.run.disk.space('/').freeBytes - MIB / 2, 1))
+    await test.pass(15_000)
+    assert.ok(test.broker.refusal)
+    deleteRecords(test.fixture, 'junk')
+    await untilAccepting(test)
+    await test.crash()
+    assert.deepEqual(await test.fixture.bodies('orders'), sent)
+  })
 })

@@ -1,5 +1,5 @@
 import { empty } from '../../base/empty.ts'
-import { errnoOf, isOutOfFiles, MqError, messageOf } from '../../base/errors.ts'
+import { errnoOf, isDiskFull, isOutOfFiles, MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -66,6 +66,7 @@ export class AppendPipeline {
   readonly #appendsCrc: boolean
   readonly #syncWriteBytesMax: number
   readonly #onArrival: (queue: ConsumeQueue) => void
+  readonly #beforeWrite: () => void
   readonly #onWriteFailed: (error: unknown) => void
   readonly #onRolledBack: () => void
   readonly #onExtendFailed: () => void
@@ -100,6 +101,8 @@ export class AppendPipeline {
     syncWriteBytesMax: number
     undurableBytesMax: number
     onArrival: (queue: ConsumeQueue) => void
+    /** If it throws, the write counts as failed. */
+    beforeWrite: () => void
     onWriteFailed: (error: unknown) => void
     /** Called after that, when the queues have taken back the offsets of the rejected messages. */
     onRolledBack: () => void
@@ -116,6 +119,7 @@ export class AppendPipeline {
     this.#syncWriteBytesMax = parts.syncWriteBytesMax
     this.undurableBytesMax = parts.undurableBytesMax
     this.#onArrival = parts.onArrival
+    this.#beforeWrite = parts.beforeWrite
     this.#onWriteFailed = parts.onWriteFailed
     this.#onRolledBack = parts.onRolledBack
     this.#onExtendFailed = parts.onExtendFailed
@@ -311,6 +315,7 @@ export class AppendPipeline {
       return
     }
     try {
+      this.#beforeWrite()
       this.#log.writeSync()
     } catch (error) {
       this.#rollBack(error)
@@ -449,6 +454,7 @@ export class AppendPipeline {
 
   async #commitOffLoop(): Promise<void> {
     try {
+      this.#beforeWrite()
       await this.#log.write()
     } catch (error) {
       this.#rollBack(error)
@@ -528,9 +534,9 @@ export class AppendPipeline {
     if (this.#mayRepair) this.#wipeRejected()
   }
 
-  #wipeRejected(): void {
+  #wipeRejected(keepsBlocks = false): void {
     try {
-      this.#log.rollBack()
+      this.#log.rollBack(keepsBlocks)
       this.isBroken = false
       this.#mayRepair = false
     } catch (cause) {
@@ -554,7 +560,7 @@ export class AppendPipeline {
     )
     this.#isRollingBack = true
     this.#reservedEnd = 0
-    this.#wipeRejected()
+    this.#wipeRejected(isDiskFull(error))
     this.#onWriteFailed(error)
     const pending = this.#pending
     let first = pending.tail

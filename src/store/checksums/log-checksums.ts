@@ -18,6 +18,9 @@ export const SCAN_BYTES = 512 * 1024
 /** Maximum number of bytes without checksums that a start or a digest reads. The scrubber reads the rest. */
 const FILL_BYTES_MAX = 16 * 1024 * 1024
 
+/** Zeros at the end of a file that get checksums at once. A full disk that ends a file early has no space for more. */
+const PADDING_BYTES_MAX = 16 * 1024 * 1024
+
 const BLOCKS_PER_SLICE = 16_384
 
 const ZEROS = Buffer.alloc(CHECKED_BYTES)
@@ -121,7 +124,8 @@ export class LogChecksums implements WrittenBytes {
     const table = this.#table
     // a new file is examined while it has no checksums
     if (from === this.#parts.log.files.startOf(from)) this.#check.validate(from, end)
-    for (let block = table.blockOf(from), next = 0; block < end; block = next) {
+    const summedEnd = source ? end : Math.min(end, from + PADDING_BYTES_MAX)
+    for (let block = table.blockOf(from), next = 0; block < summedEnd; block = next) {
       next = table.after(block)
       const at = Math.max(from, block)
       const partEnd = Math.min(end, next)

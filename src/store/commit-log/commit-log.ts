@@ -12,6 +12,9 @@ const SHOWN_BYTES = 64 * 1024
 /** Unsynced bytes stay in memory. More than this would outgrow that of the tail. */
 const SYNC_DUE_BYTES = 16 * 1024 * 1024
 
+/** Maximum size of the blocks after the end that a rollback keeps. */
+const KEPT_BYTES_MAX = 1024 * 1024
+
 /** Gets each written byte of a log once, in order, before it is durable. */
 export interface WrittenBytes {
   /** @param source has the range, and begins at log offset `sourceOffset`. Undefined for the zeros that end a file */
@@ -252,14 +255,16 @@ export class CommitLog {
    * have left of them on disk. These messages are about to be rejected, and must not appear at a
    * later start, neither whole nor as the end of another record. A sync that fails here makes the
    * log suspect, like any other.
+   * @param keepsBlocks whether to keep the allocated blocks, which another program could take
    * @throws the disk's error when nothing could be wiped
    */
-  rollBack(): void {
+  rollBack(keepsBlocks = false): void {
     this.tail.rollBack(this.writtenEnd)
     this.#chunk = undefined
     this.end = this.writtenEnd
+    const ownedEnd = keepsBlocks ? this.allocatedEnd : 0
     this.allocatedEnd = 0
-    this.files.truncate(this.end)
+    this.allocatedEnd = this.#wipeKeeping(ownedEnd)
     try {
       if (this.files.has(this.end)) this.files.datasyncSync(this.files.startOf(this.end))
     } catch {
@@ -381,6 +386,24 @@ export class CommitLog {
     if (end > this.durableEnd) this.durableEnd = end
     this.tail.saved(this.durableEnd)
     return end
+  }
+
+  /** Wipes all after `end`, but keeps the blocks before an offset, within one file. @returns the end of those kept */
+  #wipeKeeping(wantedEnd: number): number {
+    const { end, files } = this
+    const start = files.startOf(end)
+    const bytes = Math.min(wantedEnd - end, start + files.fileBytes - 1 - end, KEPT_BYTES_MAX)
+    let keptEnd = end
+    if (bytes > 0 && files.has(end)) {
+      files.truncate(end + bytes)
+      try {
+        keptEnd += files.fileAt(start).writeSync([Buffer.alloc(bytes)], end - start)
+      } catch {
+        // a copy-on-write file system needs space for this. Truncating wipes the bytes too
+      }
+    }
+    files.truncate(keptEnd)
+    return keptEnd
   }
 
   #checkNotSuspect(): void {

@@ -42,6 +42,9 @@ const OWNED_PAGES_MIN = 4
 /** The last allocated bytes of the log are left to the records that are on their way. */
 const OWNED_BYTES_MIN = 64 * 1024
 
+/** Another program can take this much between two checks. */
+const TIGHT_BYTES = 1024 * 1024 * 1024
+
 /** See `hasSomeSpace`. The rest is left to tables and checkpoints. */
 const SOME_BYTES_MIN = 128 * 1024
 
@@ -226,6 +229,14 @@ export class DiskWatch {
     if (this.#timer && this.#log.writtenEnd - this.#checkedEnd > this.#freeBytes * GROWTH_PART) this.#check()
   }
 
+  /**
+   * With little free space, replaces the blocks for acknowledgements before messages use them up.
+   * @throws the disk's error
+   */
+  beforeWrite(): void {
+    if (this.#freeBytes < TIGHT_BYTES && this.refusal === undefined) this.#allocateLog()
+  }
+
   /** Called after a failed write of the log. Rejects messages from now on if the disk is full. */
   writeFailed(error: unknown): void {
     this.accessFailed(error)
@@ -233,7 +244,7 @@ export class DiskWatch {
     if (!isDiskFull(error)) return
     this.#freeBytes = 0
     this.#refuse(this.#newestLogDir())
-    // the log has lost its blocks with the rejected messages, and the reserve was just freed
+    // the log may lack its blocks, and the reserve was just freed
     this.#reserving(() => this.#allocateLog())
   }
 
@@ -345,7 +356,7 @@ export class DiskWatch {
         this.#reserve.take(reserveBytesOf(this.#measure()))
       this.#keepStartReserve(0)
       this.#keepPart(this.journalReserve, this.#ownedBytes, SOME_BYTES_MIN)
-      if (this.#freeBytes >= FREE_BYTES_MIN + this.#ownedBytes) this.#allocateLog()
+      this.#allocateLog(Math.min(this.#ownedBytes, Math.floor(this.#freeBytes / 2)))
     })
   }
 
@@ -354,11 +365,10 @@ export class DiskWatch {
     return Math.min(OWNED_BYTES_MAX, Math.max(pages, OWNED_PAGES_MIN) * PAGE_BYTES)
   }
 
-  /** A busy log uses these blocks up between two checks, so this writes at most their size per second. */
-  #allocateLog(): void {
-    const isUseful = this.#ownedBytes > OWNED_BYTES_MIN && this.#log.files.fileBytes >= OWNED_BYTES_MAX
+  #allocateLog(bytes = this.#ownedBytes): void {
+    const isUseful = bytes > OWNED_BYTES_MIN && this.#log.files.fileBytes >= OWNED_BYTES_MAX
     if (isUseful && !this.#isGrowthInDoubt && !this.#areFilesInDoubt && this.#ownsBlocks?.())
-      allocateAhead(this.#log, this.#ownedBytes)
+      allocateAhead(this.#log, bytes)
   }
 
   #keepStartReserve(freeBytesMin: number): void {

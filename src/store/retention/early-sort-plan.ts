@@ -9,8 +9,8 @@ const END_FILE_FACTOR = 3
 /** While messages are refused, the newest file ends if it has this share of the disk. */
 const REFUSING_PART = 1 / 200
 
-/** The unused rest of a file has checksums too. */
-const CHECKSUMS_PART = 1 / 512
+/** Space for the checkpoint and the manifest that a sort writes. */
+const SORT_BYTES_MIN = 128 * 1024
 
 export interface LogState {
   readonly space: DiskSpace
@@ -18,6 +18,8 @@ export interface LogState {
   readonly fileCount: number
   /** Of the records in the newest file. */
   readonly newestBytes: number
+  /** Of the dead ones among them, as far as they are known. */
+  readonly deadBytes: number
   readonly isRefusing: boolean
 }
 
@@ -30,15 +32,14 @@ export function planEarlySort(
   state: LogState,
   settings: RetentionSettings,
 ): { sorts: boolean; endsFile: boolean } {
-  const { fileBytes, fileCount, isRefusing, newestBytes, space } = state
+  const { deadBytes, fileBytes, fileCount, isRefusing, newestBytes, space } = state
   const { freeBytes, totalBytes } = space
   const spareBytes = totalBytes * (1 - settings.warningRatio)
   const isTight = spareBytes < 2 * fileBytes && pressureOf(space, fileBytes, settings) !== 'none'
   const sorts = isTight && settings.freesDeletedTopics !== false
   const isLastChance = sorts && newestBytes > spareBytes / 2 && freeBytes < END_FILE_FACTOR * newestBytes
   const isDue = newestBytes > REFUSING_PART * totalBytes && (isLastChance || isRefusing)
-  return {
-    sorts,
-    endsFile: isDue && fileCount === 1 && freeBytes > FREE_BYTES_MIN + CHECKSUMS_PART * fileBytes,
-  }
+  // the blocks for acknowledgements stay in the ended file, so a full disk ends it only if it can be freed
+  const bytesMin = Math.min(2 * FREE_BYTES_MIN, SORT_BYTES_MIN + END_FILE_FACTOR * (newestBytes - deadBytes))
+  return { sorts, endsFile: isDue && fileCount === 1 && freeBytes > bytesMin }
 }

@@ -66,8 +66,9 @@ type Outcome = 'freed' | 'held' | 'growing' | 'exhausted'
 export class Reclaimer {
   /** See `planEarlySort`. */
   sortsEarly = false
-  /** Size of the live records in the log, as of the last step. */
+  /** Sizes of the live and dead records in the log, as of the last step. */
   liveLogBytes = 0
+  deadLogBytes = 0
   readonly #parts: ReclaimerParts
   /** Dead bytes that a rewrite has left in a segment, as in a partly deleted batch. Undefined until the next survey. */
   readonly #leftBytes = new WeakMap<Segment, number | undefined>()
@@ -249,6 +250,7 @@ export class Reclaimer {
     if (basis.survey.dead.length > 0) return new ReclaimStep(basis).drop().then(() => 'freed')
     const state = this.#stateOf(basis, pressure, measured !== 'none')
     this.liveLogBytes = state.log.liveBytes
+    this.deadLogBytes = state.log.deadBytes
     const plan = planReclaim(state)
     const sorts = (plan.sorts && log.files.fileCount > 1) || this.#tierSpace.isSortDue(pressure)
     const sorted = sorts ? await this.#attemptSort(basis, measured !== 'none') : 'exhausted'

@@ -175,7 +175,8 @@ export class Retention {
     const { fileBytes, fileCount } = files
     const space = logSpaceOf(this.#host.disk, this.#settings)
     const state = { space, fileBytes, fileCount, newestBytes: end % fileBytes, isRefusing: this.#isRefusing }
-    const { endsFile, sorts } = planEarlySort(state, this.#settings.retention)
+    const deadBytes = this.#reclaimer.deadLogBytes
+    const { endsFile, sorts } = planEarlySort({ ...state, deadBytes }, this.#settings.retention)
     this.#reclaimer.sortsEarly = sorts && !deletesForSpace
     if (endsFile && this.#mayEndFile) this.#parts.endFile()
   }
