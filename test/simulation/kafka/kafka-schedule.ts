@@ -177,8 +177,9 @@ export class KafkaSchedule {
     await this.#steps.advance(TRANSACTION_TIMEOUT_MS / 2)
     await this.#steps.until(() => this.#isSettled, 'no transaction is open, and all input is copied')
     const link = new KafkaLink(stage, this.#operator)
-    // a sort drops markers and aborted records
-    const isDense = (topic: string): boolean => !servers.hasLostSeen && (topic === 'in' || !this.#isSorting)
+    // a sort drops markers and aborted records. The states of finished transactions can cause one
+    const isSorted = (): boolean => this.#isSorting || servers.leader?.store.log.minOffset !== 0
+    const isDense = (topic: string): boolean => !servers.hasLostSeen && (topic === 'in' || !isSorted())
     const read = (topic: keyof typeof TOPICS): ReturnType<typeof readAll> =>
       this.#clock.advanceUntilSettled(readAll(link, topic, isDense(topic)), 60_000)
     const [input, out, copy] = [await read('in'), await read('out'), await read('copy')]

@@ -394,6 +394,7 @@ function hasSpare(seed: number): boolean {
 function stressedOf(seed: number, isLazy: boolean): Partial<Record<RaftFault, number>> {
   if (seed % 256 === 150) return { decayedFile: 60 }
   if (seed % 256 === 152) return { wallJump: 100 }
+  if (seed % 32 === 4) return { wallJump: 40, clockSkew: 40 }
   if (hasSpare(seed)) return { removeMember: 15 }
   if (seed % 16 === 3) return { damagedJournal: 20 }
   if (seed % 16 === 11) return { damagedLog: 10, decayedLogs: 10 }
