@@ -4,6 +4,7 @@ import type { FaultFilter } from '../base/host/simulated/disk-faults.ts'
 import { type FailedSync, FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { allocateAhead } from './retention/reserve-file.ts'
 import type { StoreSettings } from './store-settings.ts'
 import { keyOffsets } from './test-kit/test-history.ts'
 import { type AppendResult, TEST_START_MS, TestStore, testHost, testSettings } from './test-kit/test-store.ts'
@@ -601,6 +602,25 @@ describe('MessageStore whose disk fails to sync', () => {
         assert.deepEqual(await bodiesAfter(afterPowerLoss(disk), test.store.settings), bodies)
       }
     })
+
+    for (const restarts of [false, true])
+      it(`loses nothing in allocated blocks that are ${failedSync}${restarts ? ', after a restart' : ''}`, async () => {
+        const first = opened(BUSY, newDisk(failedSync))
+        const bodies = await send(first.test, 3, 'before')
+        await first.test.host.clock.advance(11_000)
+        const { log } = first.test.store
+        allocateAhead(log, 1 << 20)
+        const end = first.disk.fail(calls('datasync', '/commitlog/'), 'EIO')
+        assert.throws(() => log.datasyncNow())
+        end()
+        if (restarts) await first.test.store.close()
+        else log.writeAgain()
+        const { test, disk } = restarts ? opened(BUSY, first.disk) : first
+        // several pages
+        bodies.push(...(await send(test, 100, 'after')))
+        await test.host.clock.advance(600)
+        assert.deepEqual(await bodiesAfter(afterPowerLoss(disk), test.store.settings), bodies)
+      })
 
     it(`reads the entries of a busy queue from the log if its pages are ${failedSync} [sweep]`, async () => {
       const { test, disk } = opened(BUSY, newDisk(failedSync))

@@ -330,6 +330,9 @@ export class CommitLog {
    * @throws the disk's error
    */
   writeAgain(): void {
+    // the sync may have failed for the zeros that were allocated ahead
+    if (this.durableEnd === this.writtenEnd) this.files.wipeAfter(this.writtenEnd)
+    this.allocatedEnd = 0
     writeAgain(this.files, this.unsaved)
     this.isSuspect = false
   }
@@ -355,7 +358,7 @@ export class CommitLog {
     while (this.#syncing) await this.#syncing
     const result = files.datasync(start)
     const finished = (hasFailed: boolean): void => {
-      this.isSuspect ||= hasFailed && this.writtenEnd > this.durableEnd
+      this.isSuspect ||= hasFailed && Math.max(this.writtenEnd, this.allocatedEnd) > this.durableEnd
       this.#syncing = undefined
     }
     this.#syncing = result.then(

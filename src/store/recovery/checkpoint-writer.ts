@@ -359,6 +359,7 @@ export class CheckpointWriter {
     this.#checkOwner()
     this.notedOffset = positions.dispatched
     if (!this.#log.isSuspect) this.mark.clear()
+    else if (this.#isStopped) this.mark.set(this.#log.durableEnd)
     this.#writeRocketMqCheckpoint(positions.lastStoreTimestampMs)
   }
 

@@ -59,7 +59,11 @@ export function* checkDevice(parts: DurableLogParts, from: number, end: number):
 
 function copyAndWriteAgain({ files, copy, logger }: DurableLogParts, from: number): void {
   const end = endOfData(files, from, true)
-  if (end <= from) return
+  if (end <= from) {
+    // the sync may have failed for the zeros that were allocated ahead
+    files.wipeAfter(from)
+    return
+  }
   copy.saveSync(partsOf(files, from, end))
   writeAgain(files, copy.read())
   logger.warn({ from, end }, 'a sync of the log had failed; wrote the data again that was only in memory')
