@@ -40,6 +40,7 @@ export function planEarlySort(
   const isLastChance = sorts && newestBytes > spareBytes / 2 && freeBytes < END_FILE_FACTOR * newestBytes
   const isDue = newestBytes > REFUSING_PART * totalBytes && (isLastChance || isRefusing)
   // the blocks for acknowledgements stay in the ended file, so a full disk ends it only if it can be freed
-  const bytesMin = Math.min(2 * FREE_BYTES_MIN, SORT_BYTES_MIN + END_FILE_FACTOR * (newestBytes - deadBytes))
+  const keptBytes = Math.max(newestBytes - deadBytes, 0)
+  const bytesMin = Math.min(2 * FREE_BYTES_MIN, SORT_BYTES_MIN + END_FILE_FACTOR * keptBytes)
   return { sorts, endsFile: isDue && fileCount === 1 && freeBytes > bytesMin }
 }

@@ -254,7 +254,10 @@ export class Reclaimer {
     const plan = planReclaim(state)
     const sorts = (plan.sorts && log.files.fileCount > 1) || this.#tierSpace.isSortDue(pressure)
     const sorted = sorts ? await this.#attemptSort(basis, measured !== 'none') : 'exhausted'
-    if (sorted === 'freed') return deleteFile().then(() => sorted)
+    if (sorted === 'freed') {
+      this.deadLogBytes = 0
+      return deleteFile().then(() => sorted)
+    }
     if (await this.#rewrite(basis, plan.rewrite?.segment)) return 'freed'
     if (!sorts && hasDeadLog(state) && this.#canCompleteFile()) return 'growing'
     return isCurrent ? sorted : 'held'
