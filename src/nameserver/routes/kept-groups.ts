@@ -44,6 +44,8 @@ export class KeptGroups {
   note(broker: Broker, member: BrokerMember, state: GroupState | undefined, isNew: boolean): void {
     const isMaster = member.brokerId === MASTER_ID
     this.unheard.delete(broker.name)
+    // a member that has gone back to 0.12.0 would never renew it
+    if (state?.hasLeader === undefined) member.ledMs = undefined
     if (!state) {
       // a member of 0.12.0 states nothing before it has joined its Raft group
       broker.hasSlaves ||= !isMaster && !isRaftGroup(broker)
