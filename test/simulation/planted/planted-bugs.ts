@@ -88,7 +88,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'store',
     seed: 1080,
     file: 'store/commit-log/commit-log.js',
-    find: 'this.files.truncate(this.end);',
+    find: 'this.allocatedEnd = this.#wipeKeeping(ownedEnd);',
     replace: '',
   },
   {
