@@ -615,6 +615,7 @@ describe('a first log file', () => {
       const slave = stage.machines[1] ?? assert.fail()
       const { rootDir } = stage.leader.store.settings
       stage.killAll()
+      slave.configure({ cleanFileForciblyEnable: String(cause === 'a full disk') })
       const { disk } = slave
       replaceFileSync(disk, '/ballast', Buffer.alloc(16 * 1024 * 1024, 1))
       const { freeBytes, totalBytes } = disk.space(rootDir)
