@@ -16,12 +16,13 @@ interface Parts {
   readonly identity: () => Readonly<Record<string, string>>
 }
 
-/** Sends the `GroupState` of a broker to TernMQ's NameServers every second. */
+/** Sends the `GroupState` of a broker to TernMQ's NameServers: every second at a Raft member, and else after a change. */
 export class GroupHeartbeat {
   readonly namesrvs = new Set<string>()
   readonly #broker: Broker
   readonly #parts: Parts
   #timer: Timer | undefined
+  #sent = ''
 
   constructor(broker: Broker, parts: Parts) {
     this.#broker = broker
@@ -48,7 +49,10 @@ export class GroupHeartbeat {
     this.#timer = this.#broker.host.clock.after(INTERVAL_MS, () => this.start())
     const { fields } = this
     if (Object.keys(fields).length === 0) return
-    const { client, identity } = this.#parts
+    const { client, identity, isRaftMember } = this.#parts
+    const text = JSON.stringify(fields)
+    if (!isRaftMember && text === this.#sent) return
+    this.#sent = text
     // without a response, because a timeout would replace the connection, and all topics would be sent again
     const command = { code: RequestCode.BROKER_HEARTBEAT, extFields: { ...identity(), ...fields } }
     for (const namesrv of this.namesrvs) client.connected(namesrv)?.sendOneway(command)

@@ -114,10 +114,8 @@ export class KeptGroups {
   }
 
   #isUsable(broker: Broker, nowMs: number): boolean {
-    if (isRaftGroup(broker)) return this.leadOf(broker.name, nowMs) !== undefined
-    // only kept groups send a heartbeat every second
-    if (!this.#groups.has(broker.name)) return true
-    return [...broker.members.values()].some(({ seenMs }) => nowMs - seenMs < LEADERLESS_MS)
+    // only Raft members send a heartbeat every second
+    return !isRaftGroup(broker) || this.leadOf(broker.name, nowMs) !== undefined
   }
 }
 

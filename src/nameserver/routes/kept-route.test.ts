@@ -285,15 +285,16 @@ describe('a NameServer that has restarted', () => {
 })
 
 describe('a NameServer whose Raft groups have no leader', () => {
-  it('gives the routes of a plain broker, and of a shard until that falls silent', async () => {
+  it('gives the routes of a plain broker, or of a shard, while that is registered', async () => {
     for (const state of [{}, SHARD]) {
       const trial = await trialOf({ a0: LED, a1: LED, b0: state })
-      await trial.pass(6, { a1: LEADERLESS, ...(state === SHARD && { b0: SHARD }) })
+      await trial.pass(6, { a1: LEADERLESS })
       assert.equal(trial.server.isIsolated, false)
       assert.deepEqual(await trial.masters(), [NO_ADDRESS, 'b0'])
       await trial.clock.advanceUntilSettled(trial.route({}, { language: Language.GO }), 100)
-      await trial.pass(6, { a1: LEADERLESS })
-      assert.equal(trial.server.isIsolated, state === SHARD)
+      trial.kill('b0')
+      await trial.pass(1, { a1: LEADERLESS })
+      assert.equal(trial.server.isIsolated, true)
     }
   })
 
