@@ -14,13 +14,6 @@ import { hasKeys } from './kept-route.ts'
 import type { RouteTable } from './route-table.ts'
 
 const SAVE_DELAY_MS = 1000
-const RENEW_MS = 60_000
-
-/**
- * A file of this age can have groups that were retired meanwhile, as under 0.12.0, which leaves no trace of its run.
- * Those that no catalogue vouches for get this time to return.
- */
-const STALE_MS = 600_000
 
 interface SavedGroup extends KeptGroup {
   readonly name: string
@@ -29,7 +22,6 @@ interface SavedGroup extends KeptGroup {
 }
 
 interface Saved {
-  readonly savedMs: number
   readonly groups: readonly SavedGroup[]
 }
 
@@ -42,14 +34,13 @@ export const KEPT_FILE = new StateFile<Saved>('namesrv/keptQueues.json', {
   codec: {
     encode: jsonLine,
     decode: (content) => {
-      const file = JsonFields.ofFile(content, 'kept queues')
-      const groups = file.objects('groups', (fields) => ({
+      const groups = JsonFields.ofFile(content, 'kept queues').objects('groups', (fields) => ({
         name: fields.text('name'),
         cluster: fields.text('cluster'),
         catalogue: fields.optionalText('catalogue'),
         topics: Object.fromEntries(fields.table('topics', readText)),
       }))
-      return { savedMs: file.optionalInteger('savedMs') ?? 0, groups }
+      return { groups }
     },
   },
 })
@@ -65,9 +56,6 @@ export class KeptFile {
   readonly #file: SavedState<Saved>
   readonly #log: SparseLog
   #timer: Timer | undefined
-  #renewal: Timer | undefined
-  /** Runs while groups of a stale file may return. The file stays stale meanwhile. */
-  #expiry: Timer | undefined
   #saving = Promise.resolve()
   #isStopped = false
 
@@ -78,10 +66,7 @@ export class KeptFile {
     this.#log = new SparseLog(host.log, host.clock)
     try {
       this.#file.mend(host)
-      const { groups = [], savedMs = 0 } = this.#file.read() ?? {}
-      for (const group of groups) this.#restore(group)
-      if (groups.length > 0 && Math.abs(host.clock.nowMs() - savedMs) > STALE_MS)
-        this.#expiry = host.clock.after(STALE_MS, () => this.#expire())
+      for (const group of this.#file.read()?.groups ?? []) this.#restore(group)
     } catch (error) {
       this.#warn('read', error)
     }
@@ -93,8 +78,6 @@ export class KeptFile {
 
   async stop(): Promise<void> {
     this.#isStopped = true
-    this.#renewal?.cancel()
-    this.#expiry?.cancel()
     if (this.#timer) this.#saveNext()
     await this.#saving
   }
@@ -107,14 +90,6 @@ export class KeptFile {
     })
     this.#routes.restore(name, { catalogue, cluster }, entries)
     this.restored.push(name)
-    this.#routes.kept.unheard.add(name)
-  }
-
-  #expire(): void {
-    const { kept } = this.#routes
-    this.#expiry = undefined
-    for (const name of kept.downWithoutCatalogue()) if (kept.unheard.has(name)) kept.forget(name)
-    this.changed()
   }
 
   #saveNext(): void {
@@ -132,12 +107,8 @@ export class KeptFile {
       if (all.length > 1 && hasKeys(topic)) for (const queues of all) this.#add(saved, topic, queues)
     }
     if (saved.size === 0 && !disk.statSync(this.#file.path)) return
-    const groups = [...saved.values()]
-    this.#renewal?.cancel()
-    if (!this.#isStopped && groups.some(({ catalogue }) => !catalogue))
-      this.#renewal = clock.after(RENEW_MS, () => this.changed())
     makeDirectory(disk, dirname(this.#file.path))
-    await this.#file.replace({ savedMs: this.#expiry ? 0 : clock.nowMs(), groups })
+    await this.#file.replace({ groups: [...saved.values()] })
   }
 
   #add(saved: Map<string, SavedGroup>, topic: string, queues: QueueData): void {

@@ -22,8 +22,6 @@ export class KeptGroups {
   hasReturned = false
   /** Whether Raft members know no other NameServer, to which their clients could change. */
   isOnlyNamesrv = false
-  /** Groups from the file that have not registered since. */
-  readonly unheard = new Set<string>()
   readonly #groups = new Map<string, KeptGroup>()
   readonly #brokers: BrokerTable
   readonly #topics: TopicRoutes
@@ -43,7 +41,6 @@ export class KeptGroups {
    */
   note(broker: Broker, member: BrokerMember, state: GroupState | undefined, isNew: boolean): void {
     const isMaster = member.brokerId === MASTER_ID
-    this.unheard.delete(broker.name)
     // a member that has gone back to 0.12.0 would never renew it
     if (state?.hasLeader === undefined) member.ledMs = undefined
     if (!state) {

@@ -146,7 +146,7 @@ describe('the route of a topic whose group has no leader', () => {
     )
   })
 
-  it('has the follower that reaches a leader which this NameServer does not hear', async () => {
+  it('has the follower that reaches a leader from which this NameServer gets no heartbeats', async () => {
     const trial = await trialOf({ a0: LED, a1: LED, a2: LED, b0: LED })
     await trial.pass(6, { a1: LEADERLESS, a2: LED, b0: LED })
     assert.deepEqual(await trial.masters(), ['a2', 'b0'])
@@ -251,28 +251,13 @@ describe('a NameServer that has restarted', () => {
     }
   })
 
-  it('keeps a group through a long outage of that group, and a short one of its own', async () => {
+  it('keeps a group through a long outage of both', async () => {
     const trial = await trialOf({ a0: SHARD, b0: SHARD })
     trial.kill('a0')
-    await trial.pass(700, { b0: SHARD })
-    await trial.restart(60_000)
+    await trial.restart(3_600_000)
     await trial.register('b0', SHARD)
     await trial.pass(700, { b0: SHARD })
     assert.deepEqual(await trial.masters(), [NO_ADDRESS, 'b0'])
-  })
-
-  it('drops the groups without a catalogue that do not return after a rollback', async () => {
-    const trial = await trialOf({ a0: SHARD, b0: SHARD, c0: { ...SHARD, catalogue: 'shop' }, d0: SHARD })
-    await trial.restart(3_600_000)
-    await trial.pass(3)
-    await trial.restart()
-    await trial.register('b0', SHARD)
-    await trial.register('d0', SHARD)
-    trial.kill('d0')
-    await trial.pass(590, { b0: SHARD })
-    assert.equal((await trial.route(OWN)).orderTopicConf, 'a:2;b:2;c:2;d:2')
-    await trial.pass(20, { b0: SHARD })
-    assert.equal((await trial.route(OWN)).orderTopicConf, 'b:2;c:2;d:2')
   })
 
   it('waits for the other groups without its file, if a running broker returns', async () => {
@@ -307,7 +292,7 @@ describe('a NameServer whose Raft groups have no leader', () => {
 })
 
 describe('an isolated NameServer', () => {
-  it('says so, names no master, and lets the Go client time out', async () => {
+  it('reports its isolation, names no master, and lets the Go client time out', async () => {
     const trial = await trialOf({ a0: LED, a1: LED, b0: LED, b1: LED })
     await trial.pass(6, { a1: LEADERLESS, b1: LEADERLESS })
     assert.deepEqual(await trial.masters(), [])
