@@ -50,6 +50,8 @@ interface Parts {
  * attribute that an older program has stored does nothing until it is adopted.
  */
 export class TopicRetention {
+  /** Called after `deleteRecords`. */
+  onRecordsDeleted: (topic: string) => void = () => undefined
   readonly #parts: Parts
 
   constructor(parts: Parts) {
@@ -75,6 +77,7 @@ export class TopicRetention {
     this.#parts.starts.raise(topic, offsets)
     // start offsets alone are not synced, and no setting would move these again after a power loss
     this.#parts.policies.adopt(topic, DELETED_RECORDS)
+    this.onRecordsDeleted(topic)
   }
 
   stateOf(topic: string): TopicState {

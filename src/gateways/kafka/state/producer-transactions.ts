@@ -6,6 +6,7 @@ import type { StateLogParts } from '../../../broker/metadata/state-log.ts'
 import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
 import type { Confirmations } from '../../../broker/replication/confirmations.ts'
 import type { ObsoleteRecords } from '../../../broker/retention/obsolete-records.ts'
+import type { TopicRetention } from '../../../broker/retention/topic-retention.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
 import type { CopyPromises } from './copy-promises.ts'
@@ -59,6 +60,7 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts, LostR
   readonly slots: Slots
   readonly obsolete: ObsoleteRecords
   readonly topics: TopicTable
+  readonly topicRetention: TopicRetention
 }
 
 /**
@@ -114,6 +116,7 @@ export class ProducerTransactions {
     this.#open = new OpenTransactions(parts.scope, this.pendingOffsets, (state) => this.#timeOut(state))
     parts.confirmations.onSlaveCaughtUp = () => this.#renewPromises()
     parts.topics.followRemovals(({ name }) => this.#topicDeleted(name))
+    parts.topicRetention.onRecordsDeleted = (topic) => this.#recordsDeleted(topic)
   }
 
   get tables(): StoredTable[] {
@@ -491,6 +494,13 @@ export class ProducerTransactions {
       )
       this.#open.timeOutAfter(id, 0)
     }
+  }
+
+  /** The commit could not tell any more: a queue forgets a transaction when the space of its records is freed. */
+  #recordsDeleted(topic: string): void {
+    const hasLost = (state: TransactionState): boolean =>
+      state.queues.some((each) => each.topic === topic) && this.lacksRecords(state)
+    for (const id of this.#open.idsWhere(hasLost)) this.#open.timeOutAfter(id, 0)
   }
 
   #sweep(): void {

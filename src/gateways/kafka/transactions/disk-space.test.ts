@@ -63,6 +63,29 @@ describe('A Kafka transaction whose records are deleted', () => {
       if (isFreed) await sortEarly(test)
       assert.equal(await producer.end(true), PRODUCER_FENCED)
     })
+
+  it('by a request cannot commit its later records alone', async (t) => {
+    const stage = await Stage.open(t)
+    const { test } = stage.kafka
+    const producer = await stage.producer()
+    await fill(producer, 'purged', 1)
+    test.broker.topicRetention.deleteRecords('out', new Map([[0, 1]]))
+    await sortEarly(test)
+    await test.clock.advance(20_000)
+    await producer.send('out', 0, ['later'])
+    assert.equal(await producer.end(true), PRODUCER_FENCED)
+  })
+
+  it('is not one whose partition loses only earlier records', async (t) => {
+    const stage = await Stage.open(t)
+    const [open, other] = [await stage.producer('open'), await stage.producer('other')]
+    assert.equal(await open.add('out', [0]), NONE)
+    await commit(other, 'earlier', 1)
+    assert.equal(await open.send('out', 0, ['kept']), NONE)
+    stage.kafka.test.broker.topicRetention.deleteRecords('out', new Map([[0, 2]]))
+    await stage.kafka.test.clock.advance(100)
+    assert.equal(await open.end(true), NONE)
+  })
 })
 
 describe('An open Kafka transaction', () => {
