@@ -119,6 +119,16 @@ describe('the preview of topic purge', () => {
   })
 })
 
+describe('topic purge', () => {
+  it('empties the topic of traces, but no other system topic', async (t) => {
+    const { cli, system } = await start(t, { traceTopicEnable: 'true' })
+    await (await system.client(ROOT)).producer().send({ topic: 'RMQ_SYS_TRACE_TOPIC', body: 'trace' })
+    assert.deepEqual(await cli.sees('topic purge RMQ_SYS_TRACE_TOPIC --yes', 'messages'), ['1'])
+    assert.deepEqual(await bodiesOf(cli, 'RMQ_SYS_TRACE_TOPIC'), [])
+    await cli.fails('topic purge RMQ_SYS_TRANS_HALF_TOPIC --yes', /cannot be emptied/)
+  })
+})
+
 describe('client close', () => {
   it('closes the listed connections of each protocol [sweep]', async (t) => {
     const { cli, system } = await start(t)

@@ -125,9 +125,10 @@ export class TopicAdmin {
    * @throws MqError topicNotExist, invalidParameter
    */
   *purging(name: string, isPreview: boolean): Steps<number> {
-    const { closingQueues, store, topicRetention, topics, views } = this.#broker
+    const { closingQueues, settings, store, topicRetention, topics, views } = this.#broker
     const topic = topics.require(name)
-    if (topic.isSystem) throw new MqError('invalidParameter', `system topic ${name} cannot be emptied`)
+    if (topic.isSystem && name !== settings.msgTraceTopicName)
+      throw new MqError('invalidParameter', `system topic ${name} cannot be emptied`)
     if (topicRetention.unadoptedOf(name).some((each) => each !== DELETED_RECORDS))
       throw new MqError(
         'invalidParameter',

@@ -1,7 +1,13 @@
 import { WorkSlices } from '../../base/work-slices.ts'
 import { sizeText } from '../../base/written/amounts.ts'
 import { shellWord } from '../../base/written/shell-word.ts'
-import { isHostTopic, isSystemTopic, PUBLIC_STREAM_PREFIX, QUEUES_TOPIC } from '../../protocol/model/names.ts'
+import {
+  isHostTopic,
+  isSystemTopic,
+  PUBLIC_STREAM_PREFIX,
+  QUEUES_TOPIC,
+  SystemTopic,
+} from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { HolderSurvey } from '../../store/retention/retention.ts'
 import type { BrokerFeature, SpaceHolder } from '../lifecycle/broker-feature.ts'
@@ -84,10 +90,14 @@ export class SpaceHolders implements HolderSurvey {
     for (const [name, size] of topics) {
       // queues, sessions and streams report these
       if (name === QUEUES_TOPIC || name.startsWith(PUBLIC_STREAM_PREFIX) || isHostTopic(name)) continue
-      const bytes = localBytesOf(size)
-      yield isSystemTopic(name)
-        ? { kind: 'internal topic', name, bytes, command: [] }
-        : { kind: 'topic', name, bytes, command: ['ternmq', 'topic', 'purge', '--', name] }
+      const kind = isSystemTopic(name) ? 'internal topic' : 'topic'
+      const canPurge = kind === 'topic' || name === SystemTopic.TRACE
+      yield {
+        kind,
+        name,
+        bytes: localBytesOf(size),
+        command: canPurge ? ['ternmq', 'topic', 'purge', '--', name] : [],
+      }
     }
   }
 
@@ -110,7 +120,8 @@ function bySize(one: SpaceHolder, other: SpaceHolder): number {
 
 function textOf({ bytes, command, kind, name }: SpaceHolder): string {
   // a lower fileReservedTime would also shorten the retention of users' topics, and frees no message that waits
-  if (command.length === 0) return `${kind} ${name} ${sizeText(bytes)} (expires after its messages are due)`
+  if (command.length === 0)
+    return `${kind} ${name} ${sizeText(bytes)} (expires with fileReservedTime, once its messages are due)`
   const isFlagLike = command.at(-1)?.startsWith('-') === true
   const words = command.filter((word) => word !== '--' || isFlagLike)
   const line = words.map(shellWord).join(' ')
