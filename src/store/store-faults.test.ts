@@ -4,7 +4,6 @@ import type { FaultFilter } from '../base/host/simulated/disk-faults.ts'
 import { type FailedSync, FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { allocateAhead } from './retention/reserve-file.ts'
 import type { StoreSettings } from './store-settings.ts'
 import { keyOffsets } from './test-kit/test-history.ts'
 import { type AppendResult, TEST_START_MS, TestStore, testHost, testSettings } from './test-kit/test-store.ts'
@@ -609,7 +608,7 @@ describe('MessageStore whose disk fails to sync', () => {
         const bodies = await send(first.test, 3, 'before')
         await first.test.host.clock.advance(11_000)
         const { log } = first.test.store
-        allocateAhead(log, 1 << 20)
+        log.allocateAhead(1 << 20)
         const end = first.disk.fail(calls('datasync', '/commitlog/'), 'EIO')
         assert.throws(() => log.datasyncNow())
         end()

@@ -2,7 +2,7 @@ import type { Buffers } from '../../base/buffers.ts'
 import { MqError } from '../../base/errors.ts'
 import { putInt32 } from '../../protocol/bytes/big-endian.ts'
 import { BLANK_BYTES, type RecordDraft, RecordMagic } from '../../protocol/message/record-draft.ts'
-import type { FileSequence } from '../files/file-sequence.ts'
+import { type FileSequence, writeZeros } from '../files/file-sequence.ts'
 import { type TailChunk, TailMemory } from './tail-memory.ts'
 import { type LogPart, writeAgain } from './unsaved-copy.ts'
 
@@ -389,6 +389,21 @@ export class CommitLog {
     if (end > this.durableEnd) this.durableEnd = end
     this.tail.saved(this.durableEnd)
     return end
+  }
+
+  /**
+   * Allocates the blocks after `end`, within its file, so that no other program can take them. Does nothing while more than
+   * half of them are allocated.
+   * @throws the disk's error
+   */
+  allocateAhead(bytes: number): void {
+    const { allocatedEnd, end, files } = this
+    if (!files.has(end) || this.isSuspect || allocatedEnd - end > bytes / 2) return
+    const start = files.startOf(end)
+    const [from, to] = [Math.max(end, allocatedEnd), Math.min(end + bytes, start + files.fileBytes)]
+    if (from >= to) return
+    writeZeros(files.fileAt(start), to - from, from - start)
+    this.allocatedEnd = to
   }
 
   /** Wipes all after `end`, but keeps the blocks before an offset, within one file. @returns the end of those kept */

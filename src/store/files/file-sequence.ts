@@ -529,3 +529,12 @@ export function writeAll(file: File, bytes: Buffer, position: number): void {
   let done = 0
   while (done < bytes.length) done += file.writeSync([bytes.subarray(done)], position + done)
 }
+
+/** Shared, because each large buffer brings a full garbage collection closer. Nothing writes to it. */
+let zeros = Buffer.alloc(0)
+
+/** Makes the disk allocate a part of a file. */
+export function writeZeros(file: File, bytes: number, position: number): void {
+  if (zeros.length < bytes) zeros = Buffer.alloc(bytes)
+  writeAll(file, zeros.subarray(0, bytes), position)
+}

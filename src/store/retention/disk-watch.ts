@@ -3,13 +3,7 @@ import type { DiskSpace, Host, Timer } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import { growthProblem } from './growth-check.ts'
-import {
-  allocateAhead,
-  JOURNAL_RESERVE_FILE,
-  RESERVE_FILE,
-  ReserveFile,
-  startReserveOf,
-} from './reserve-file.ts'
+import { JOURNAL_RESERVE_FILE, RESERVE_FILE, ReserveFile, startReserveOf } from './reserve-file.ts'
 import {
   DiskGate,
   type FolderSpace,
@@ -368,7 +362,7 @@ export class DiskWatch {
   #allocateLog(bytes = this.#ownedBytes): void {
     const isUseful = bytes > OWNED_BYTES_MIN && this.#log.files.fileBytes >= OWNED_BYTES_MAX
     if (isUseful && !this.#isGrowthInDoubt && !this.#areFilesInDoubt && this.#ownsBlocks?.())
-      allocateAhead(this.#log, bytes)
+      this.#log.allocateAhead(bytes)
   }
 
   #keepStartReserve(freeBytesMin: number): void {

@@ -1,10 +1,6 @@
 import type { Disk } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
-import type { CommitLog } from '../commit-log/commit-log.ts'
-import { writeAll } from '../files/file-sequence.ts'
-
-/** Shared, because each large buffer brings a full garbage collection closer. Nothing writes to it. */
-let zeros = Buffer.alloc(0)
+import { writeZeros } from '../files/file-sequence.ts'
 
 export const RESERVE_FILE = new StoreFile('ternmq/reserve', {
   about: 'space for the tables on a full disk',
@@ -26,26 +22,6 @@ export const JOURNAL_RESERVE_FILE = new StoreFile('ternmq/reserve-journal', {
   repairedFrom: 'scratch',
   backup: 'leftOut',
 })
-
-/**
- * Allocates the blocks after the end of a log, within its file, so that no other program can take them. Nothing else
- * may have bytes there.
- * @throws the disk's error
- */
-export function allocateAhead(log: CommitLog, bytes: number): void {
-  const { allocatedEnd, end, files } = log
-  if (!files.has(end) || log.isSuspect || allocatedEnd - end > bytes / 2) return
-  const start = files.startOf(end)
-  const [from, to] = [Math.max(end, allocatedEnd), Math.min(end + bytes, start + files.fileBytes)]
-  if (from >= to) return
-  writeAll(files.fileAt(start), zerosOf(to - from), from - start)
-  log.allocatedEnd = to
-}
-
-function zerosOf(bytes: number): Buffer {
-  if (zeros.length < bytes) zeros = Buffer.alloc(bytes)
-  return zeros.subarray(0, bytes)
-}
 
 /**
  * The reserve for the lock and the first files of a start. Checkpoints can use up the one for metadata, so
@@ -86,7 +62,7 @@ export class ReserveFile {
   take(sizeBytes: number): void {
     const file = this.#disk.openSync(this.#path, 'create')
     try {
-      writeAll(file, zerosOf(sizeBytes), 0)
+      writeZeros(file, sizeBytes, 0)
       this.#sizeBytes = sizeBytes
     } catch (error) {
       this.#sizeBytes = 0
