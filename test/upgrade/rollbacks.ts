@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { FIRST_VERSIONS, RELEASE } from '#ternmq/base/release.ts'
 import { CreateAcls, DescribeAcls } from '#ternmq/gateways/kafka/admin/acl-api.ts'
@@ -17,7 +19,7 @@ import { Group, SETTINGS, type Shape } from './group.ts'
 import { formatOf } from './levels.ts'
 import { Load } from './load.ts'
 import { expectRefusal } from './refusal.ts'
-import { RELEASES, type Release, THIS_BUILD, V0_1, V0_2 } from './releases.ts'
+import { RELEASES, type Release, THIS_BUILD, V0_1, V0_2, V0_12 } from './releases.ts'
 import { allOf, writeSamples } from './samples/samples.ts'
 import type { Scenario } from './scenario.ts'
 
@@ -41,6 +43,11 @@ export const rollbackScenarios: readonly Scenario[] = [
     release: V0_2,
     name: 'rolls back with ACLs and quotas, but not with a hashed user, which a backup keeps',
     run: keepHashedUser,
+  },
+  {
+    release: V0_12,
+    name: 'opens and backs up a store whose stop was interrupted on a full disk',
+    run: afterInterruptedStop,
   },
   {
     release: V0_2,
@@ -67,6 +74,22 @@ async function keepLevel(t: TestContext, shape: Shape): Promise<void> {
     await eventually(() => each.expectLevel(THIS_BUILD.level), { everyMs: 200 })
     await load.checkStored(await each.site())
   }
+  await check(await group.site())
+}
+
+/** Such a stop leaves a mark in `abort`, and a journal that ends in the zeros of its reserve. */
+async function afterInterruptedStop(t: TestContext): Promise<void> {
+  const group = await Group.start(t, THIS_BUILD)
+  const check = await writeSamples(await group.site(), V0_12.level)
+  const at = (path: string) => join(group.broker().dir, path)
+  const reserveBytes = await eventually(() => statSync(at('ternmq/reserve-journal')).size)
+  await group.end('kill')
+  writeFileSync(at('abort'), readFileSync(at('abort'), 'utf8').replace(/^\S+/, '$&:synced'))
+  const newest = readdirSync(at('ternmq/journal')).sort().at(-1)
+  appendFileSync(at(`ternmq/journal/${newest}`), Buffer.alloc(reserveBytes))
+  await group.start(V0_12)
+  const copy = await restoreBackup(t, group, await backUp(t, V0_12, group, 'folder'))
+  await copy.expectLevel(THIS_BUILD.level)
   await check(await group.site())
 }
 
