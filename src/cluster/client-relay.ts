@@ -4,7 +4,7 @@ import type { ClientEnds } from '../replication/raft/links/reported-ports.ts'
 /** A connection on which the leader of another group serves a client. */
 export interface GroupLink {
   readonly connection: Connection
-  /** Whether another broker leads that group now, or connections take another way to it. */
+  /** Whether another broker leads that group now, or connections take another route to it. */
   readonly isOutdated: boolean
   /** Asks the leader to send its last responses, and to close. */
   drain(): void

@@ -46,11 +46,11 @@ interface Wish {
 }
 
 /** How calls reach the leader of a group. */
-interface Way {
+interface LeaderRoute {
   readonly leader: string
   /** Where they are sent: to the leader, or to a follower that relays them. */
   readonly address: string
-  /** A way is valid for one connection: after a restart, another broker can have its port. */
+  /** A route is valid for one connection: after a restart, another broker can have its port. */
   readonly connection: unknown
 }
 
@@ -58,12 +58,12 @@ interface Way {
 export class GroupCalls {
   readonly #parts: SurveyParts
   readonly #copy: () => EntryLog
-  readonly #ways = new Map<string, Way>()
-  readonly #searches = new Map<string, Promise<Way>>()
+  readonly #routes = new Map<string, LeaderRoute>()
+  readonly #searches = new Map<string, Promise<LeaderRoute>>()
   /** Groups whose leader is in doubt, and whose members are being asked. */
   readonly #doubted = new Set<string>()
-  /** Groups that `#watchDetour` watches. */
-  readonly #detoured = new Set<string>()
+  /** Groups that `#watchRelay` watches. */
+  readonly #relayed = new Set<string>()
 
   constructor(parts: SurveyParts, copy: () => EntryLog) {
     this.#parts = parts
@@ -72,10 +72,10 @@ export class GroupCalls {
 
   /** Names the leaders that only a follower of theirs connects with this broker. */
   get linkProblem(): string | undefined {
-    const links = [...this.#detoured].flatMap((group) => {
+    const links = [...this.#relayed].flatMap((group) => {
       const via = this.viaOf(group)
       return via
-        ? `${this.#ways.get(group)?.leader}, the leader of ${group}, so its calls go through ${via}`
+        ? `${this.#routes.get(group)?.leader}, the leader of ${group}, so its calls go through ${via}`
         : []
     })
     return links.length > 0 ? `${NO_LINK} ${links.join('; ')}` : undefined
@@ -96,7 +96,7 @@ export class GroupCalls {
    * @throws MqError busy if nothing was sent; PeerRefusal. After another error, the outcome is unknown
    */
   async invoke(group: string, command: Command, timeoutMs: number): Promise<Buffer> {
-    return this.#invokeAt(await this.#wayTo(group), group, command, timeoutMs)
+    return this.#invokeAt(await this.#routeTo(group), group, command, timeoutMs)
   }
 
   /**
@@ -107,14 +107,14 @@ export class GroupCalls {
     const { clock } = this.#parts.host
     const untilMs = clock.monoMs() + waitMs(this.#parts, timeoutMs)
     return new Promise((resolve, reject) => {
-      let sentTo: Way | undefined
+      let sentTo: LeaderRoute | undefined
       let isOver = false
       const send = async (): Promise<Buffer> => {
         sentTo = undefined
-        const way = await this.#wayTo(group)
+        const route = await this.#routeTo(group)
         if (isOver) throw new MqError('busy', `${group} has no leader`)
-        sentTo = way
-        return this.#invokeAt(way, group, command, Math.max(timeoutMs, REQUEST_TIMEOUT_MS))
+        sentTo = route
+        return this.#invokeAt(route, group, command, Math.max(timeoutMs, REQUEST_TIMEOUT_MS))
       }
       const check = (): void => {
         const leftMs = untilMs - clock.monoMs()
@@ -130,9 +130,9 @@ export class GroupCalls {
     })
   }
 
-  /** Whether another way is known. If not, it asks the members for the next call. */
-  #isReplaced(group: string, { address, leader }: Way): boolean {
-    if ((this.#ways.get(group)?.address ?? address) !== address) return true
+  /** Whether another route is known. If not, it asks the members for the next call. */
+  #isReplaced(group: string, { address, leader }: LeaderRoute): boolean {
+    if ((this.#routes.get(group)?.address ?? address) !== address) return true
     if (this.#doubted.has(group)) return false
     this.#doubted.add(group)
     const isEnough = (status: Status): boolean => status.address !== leader && this.#leads(status)
@@ -147,7 +147,7 @@ export class GroupCalls {
   }
 
   async #invokeAt(
-    { address, leader }: Way,
+    { address, leader }: LeaderRoute,
     group: string,
     command: Command,
     timeoutMs: number,
@@ -160,7 +160,7 @@ export class GroupCalls {
       if (remark === LEADER_LOST) throw new MqError('connectionLost', `${address} responds: ${remark}`)
       throw new PeerRefusal(code, remark)
     } catch (error) {
-      if (this.#ways.get(group)?.address === address) this.forget(group)
+      if (this.#routes.get(group)?.address === address) this.forget(group)
       throw error
     }
   }
@@ -170,17 +170,17 @@ export class GroupCalls {
    * @throws MqError busy
    */
   async leaderOf(group: string): Promise<string> {
-    return (await this.#wayTo(group)).leader
+    return (await this.#routeTo(group)).leader
   }
 
   /** The follower that relays the calls to a group. Undefined if they go directly. */
   viaOf(group: string): string | undefined {
-    const way = this.#ways.get(group)
-    return way?.address === way?.leader ? undefined : way?.address
+    const route = this.#routes.get(group)
+    return route?.address === route?.leader ? undefined : route?.address
   }
 
   forget(group: string): void {
-    this.#ways.delete(group)
+    this.#routes.delete(group)
   }
 
   /**
@@ -284,8 +284,8 @@ export class GroupCalls {
     return !status.isLeader && status.leader !== '' && !this.isStranger(status) && this.#isTrusted(status)
   }
 
-  #wayTo(group: string): Way | Promise<Way> {
-    const known = this.#ways.get(group)
+  #routeTo(group: string): LeaderRoute | Promise<LeaderRoute> {
+    const known = this.#routes.get(group)
     if (known?.connection && known.connection === this.#parts.client.connected(known.address)) return known
     const search =
       this.#searches.get(group) ?? this.#search(group).finally(() => this.#searches.delete(group))
@@ -293,7 +293,7 @@ export class GroupCalls {
     return search
   }
 
-  async #search(group: string): Promise<Way> {
+  async #search(group: string): Promise<LeaderRoute> {
     const isEnough = (status: CatalogueStatus): boolean => this.#leads(status)
     const answers = await this.statusesOf(group, { isEnough })
     const leader = statusesIn(answers).find(isEnough)
@@ -301,26 +301,26 @@ export class GroupCalls {
     throw new MqError('busy', `${group} has no leader: ${this.explain(answers)}`)
   }
 
-  #remember(group: string, { address: leader, via: address = leader }: Status): Way {
-    const way = { leader, address, connection: this.#parts.client.connected(address) }
-    this.#ways.set(group, way)
-    if (address !== leader && !this.#detoured.has(group)) void this.#watchDetour(group, way)
-    return way
+  #remember(group: string, { address: leader, via: address = leader }: Status): LeaderRoute {
+    const route = { leader, address, connection: this.#parts.client.connected(address) }
+    this.#routes.set(group, route)
+    if (address !== leader && !this.#relayed.has(group)) void this.#watchRelay(group, route)
+    return route
   }
 
   /** Searches again and again, until the calls to a group go directly, or it has no leader. */
-  async #watchDetour(group: string, { address: via, leader }: Way): Promise<void> {
+  async #watchRelay(group: string, { address: via, leader }: LeaderRoute): Promise<void> {
     const { host, scope } = this.#parts
     host.log.warn(
       { group, leader, via },
       'cannot reach the leader of another group; calling it through a follower',
     )
-    this.#detoured.add(group)
+    this.#relayed.add(group)
     do {
       await scope.sleep(DIRECT_AGAIN_MS)
       // the next call reports the error
       if (!scope.isClosed) await this.#search(group).catch(() => this.forget(group))
     } while (!scope.isClosed && this.viaOf(group))
-    this.#detoured.delete(group)
+    this.#relayed.delete(group)
   }
 }

@@ -1,6 +1,6 @@
 import type { MemberLinks } from '../../replication/raft/links/member-report.ts'
 
-/** Two members without a connection. Both run, because the witness hears them. */
+/** Two members without a connection. Both run, because a third one, the witness, is connected to them. */
 export interface BrokenLink {
   readonly ends: readonly [string, string]
   readonly witness: string
@@ -8,7 +8,7 @@ export interface BrokenLink {
   readonly leader: string
 }
 
-/** @param known the links of this member and of those that it hears, by name */
+/** @param known the links of this member and of those that are connected to it, by name */
 export function brokenLinksIn(known: ReadonlyMap<string, MemberLinks>): BrokenLink[] {
   return [...known].flatMap(([witness, { heard, leader }]) =>
     heard.flatMap((one) =>
