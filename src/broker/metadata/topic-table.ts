@@ -27,7 +27,7 @@ import {
   SystemTopic,
 } from '../../protocol/model/names.ts'
 import { isInherited, Permission } from '../../protocol/model/permission.ts'
-import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
+import { ONE_QUEUE, type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import { LONG_NAMES } from '../../store/consume-queue/topic-folders.ts'
 import type { FeatureLevel } from '../../store/feature-level.ts'
@@ -210,23 +210,22 @@ export class TopicTable implements LargeMetadataTable {
   addSystemTopics(): void {
     const settings = this.#settings
     const { brokerClusterName, brokerName } = settings
-    const one = { readQueueNums: 1, writeQueueNums: 1 }
     const all = Permission.INHERIT | Permission.READ | Permission.WRITE
     const queues = settings.defaultTopicQueueNums
-    this.#addSystem(SystemTopic.SELF_TEST, one)
+    this.#addSystem(SystemTopic.SELF_TEST, ONE_QUEUE)
     if (settings.autoCreateTopicEnable) {
       this.#addSystem(SystemTopic.AUTO_CREATE, { readQueueNums: queues, writeQueueNums: queues, perm: all })
     } else if (this.#topics.delete(SystemTopic.AUTO_CREATE)) this.#changeCount++
     this.#addSystem(SystemTopic.BENCHMARK, { readQueueNums: 1024, writeQueueNums: 1024 })
     this.#addSystem(brokerClusterName, { perm: settings.clusterTopicEnable ? all : Permission.INHERIT })
-    this.#addSystem(brokerName, { ...one, perm: settings.brokerTopicEnable ? all : Permission.INHERIT })
-    this.#addSystem(SystemTopic.OFFSET_MOVED_EVENT, one)
+    this.#addSystem(brokerName, { ...ONE_QUEUE, perm: settings.brokerTopicEnable ? all : Permission.INHERIT })
+    this.#addSystem(SystemTopic.OFFSET_MOVED_EVENT, ONE_QUEUE)
     this.#addSystem(SystemTopic.SCHEDULE, { readQueueNums: 18, writeQueueNums: 18 })
-    this.#addSystem(SystemTopic.TIMER, one)
-    if (settings.traceTopicEnable) this.#addSystem(settings.msgTraceTopicName, one)
-    this.#addSystem(replyTopicOf(brokerClusterName), one)
-    this.#addSystem(SystemTopic.TRANS_HALF, one)
-    this.#addSystem(SystemTopic.TRANS_OP_HALF, one)
+    this.#addSystem(SystemTopic.TIMER, ONE_QUEUE)
+    if (settings.traceTopicEnable) this.#addSystem(settings.msgTraceTopicName, ONE_QUEUE)
+    this.#addSystem(replyTopicOf(brokerClusterName), ONE_QUEUE)
+    this.#addSystem(SystemTopic.TRANS_HALF, ONE_QUEUE)
+    this.#addSystem(SystemTopic.TRANS_OP_HALF, ONE_QUEUE)
   }
 
   /** Whether the topic is one of RocketMQ's system topics, or belongs to this cluster. */

@@ -1,13 +1,13 @@
 import { MqError } from '../../base/errors.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
+import { ONE_QUEUE } from '../../protocol/model/topic-config.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { Divert } from '../message/diversion.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import { isRedriven } from '../retry/redriven-letters.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'
-import { ONE_QUEUE } from './check-points/redelivery-copy.ts'
 
 interface Parts {
   readonly clients: ClientRegistry

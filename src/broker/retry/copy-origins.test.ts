@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { ONE_QUEUE } from '../pop/check-points/redelivery-copy.ts'
+import { ONE_QUEUE } from '../../protocol/model/topic-config.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 import { TestPops } from '../test-kit/test-pops.ts'
 import { scanned } from './retry-record.ts'

@@ -6,6 +6,7 @@ import { decodeMessage } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
+import { ONE_QUEUE } from '../../protocol/model/topic-config.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
@@ -19,7 +20,6 @@ import type { ResumedMessages } from './resumed-messages.ts'
 import type { CheckDecision, TransactionTable } from './transaction-table.ts'
 
 const HOUR_MS = 3_600_000
-const ONE_QUEUE = { readQueueNums: 1, writeQueueNums: 1 }
 
 /**
  * Number of checks after which the broker pauses, so that a million open transactions do not flood

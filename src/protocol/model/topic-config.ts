@@ -232,3 +232,5 @@ function attributesOf(text: string | undefined): ReadonlyMap<string, string> {
     throw error
   }
 }
+
+export const ONE_QUEUE = { readQueueNums: 1, writeQueueNums: 1 }

@@ -11,6 +11,7 @@ import {
   popRetryTopicOf,
   popRetryTopicV2Of,
 } from '../../../protocol/model/names.ts'
+import { ONE_QUEUE } from '../../../protocol/model/topic-config.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import { storedOffsets } from '../../../store/read/stored-offsets.ts'
 import { DeletionMarks } from '../../metadata/deletion-marks.ts'
@@ -22,7 +23,6 @@ import type { PopCheckPoint } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
 import { LostPops } from './lost-pops.ts'
 import type { PopQueue } from './pop-queue.ts'
-import { ONE_QUEUE } from './redelivery-copy.ts'
 import type { ReviveLog, ReviveRecord } from './revive-log.ts'
 
 /**

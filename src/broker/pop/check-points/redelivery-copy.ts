@@ -4,15 +4,11 @@ import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { isRetryTopic, poppedTopicOf } from '../../../protocol/model/names.ts'
-import { PERMISSION_DEFAULT } from '../../../protocol/model/permission.ts'
 import { OF_EARLIER_FAILURE } from '../../message/added-properties.ts'
 import { originalTopicOf } from '../../retry/copy-origins.ts'
 import type { RetryOwners } from '../../retry/retry-owners.ts'
 import type { CopyChanges } from '../../send/message-copier.ts'
 import type { PopCheckPoint } from './check-point.ts'
-
-/** Settings of the retry topics of pops, and of dead-letter topics. */
-export const ONE_QUEUE = { readQueueNums: 1, writeQueueNums: 1, perm: PERMISSION_DEFAULT }
 
 const properties = new PropertyScan()
 
