@@ -112,8 +112,7 @@ export class Cluster {
     dispatcher.add(this.registration.claim.handlers())
     this.namesrvAddrs = registration?.namesrvAddrs ?? []
     this.placements = new Placements(broker.host, this.client, this.namesrvAddrs)
-    if (this.namesrvAddrs.length > 0)
-      broker.bridge.partlyRead.spread = new OutsideQueues(broker, this.placements)
+    if (this.namesrvAddrs.length > 0) broker.bridge.access.spread = new OutsideQueues(broker, this.placements)
     this.calls = new PeerCalls(clock, this.client)
   }
 

@@ -1,5 +1,6 @@
 import { messageOf } from '../base/errors.ts'
 import { inTime } from '../base/in-time.ts'
+import { setNewest } from '../base/newest.ts'
 import type { TopicSpread } from '../broker/bridge/model/bridge-parts.ts'
 import type { Broker } from '../broker/broker.ts'
 import { GROUPS } from '../protocol/catalogue/groups.ts'
@@ -14,7 +15,12 @@ const ROUND_MS = 10_000
 /** How long a new subscriber can use the route of a topic. */
 const ROUTE_MS_MAX = 2000
 
-/** Finds the topics with queues on brokers that share no catalogue with this one. The bridge cannot read those. */
+const REFUSED_MAX = 100
+
+/**
+ * Finds the topics with queues on brokers that share no catalogue with this one, and reports their subscribers.
+ * The bridge cannot read those queues.
+ */
 export class OutsideQueues implements TopicSpread {
   readonly #broker: Broker
   readonly #placements: Placements
@@ -27,6 +33,9 @@ export class OutsideQueues implements TopicSpread {
   #listing: Promise<void> | undefined
   /** The requests that are under way, or have just ended. */
   readonly #lookUps = new Map<string, Promise<void> | undefined>()
+  readonly #refused = new Map<string, true>()
+  /** Those with subscribers from before they got such queues. */
+  #subscribed: ReadonlySet<string> = new Set()
 
   constructor(broker: Broker, placements: Placements) {
     this.#broker = broker
@@ -57,7 +66,31 @@ export class OutsideQueues implements TopicSpread {
     return this.#lookUps.get(name)
   }
 
-  outsidersOf(name: string): readonly string[] {
+  isPartlyRead(name: string): boolean {
+    return this.#outsidersOf(name).length > 0
+  }
+
+  get partlyRead(): string[] {
+    return [...new Set([...this.#subscribed, ...this.#refused.keys()])].filter((name) =>
+      this.isPartlyRead(name),
+    )
+  }
+
+  refuse(topic: string): string {
+    const reason = this.#problemOf(topic)
+    setNewest(this.#refused, topic, true, REFUSED_MAX)
+    this.#broker.bridge.access.parts.log.warn(
+      { topic, reason },
+      'refused a subscriber that would miss messages',
+    )
+    return reason
+  }
+
+  #problemOf(topic: string): string {
+    return `topic ${topic} has queues on ${this.#outsidersOf(topic).join(', ')}, whose messages this broker cannot read without a common catalogue. Run ternmq cluster upgrade`
+  }
+
+  #outsidersOf(name: string): readonly string[] {
     if (!this.#mayBeOutside(name)) return []
     const outsiders = this.groupsOf(name).filter((group) => this.#isOutside(group))
     return this.#broker.topics.get(name)
@@ -88,7 +121,16 @@ export class OutsideQueues implements TopicSpread {
         : []
     const wanted = [...new Set(names)].filter((name) => bridge.topicFeeds.isWanted(name))
     for (const name of wanted) await this.prepare(name)
-    bridge.partlyRead.update(wanted)
+    const added = wanted.filter((name) => this.isPartlyRead(name) && !this.#subscribed.has(name))
+    this.#subscribed = new Set(wanted.filter((name) => this.isPartlyRead(name)))
+    if (added.length === 0) return
+    const reasons = added.slice(0, 5).map((topic) => this.#problemOf(topic))
+    bridge.access.parts.log.warn(
+      { topics: added.join(' '), reasons },
+      'subscribers miss messages of these topics',
+    )
+    // their subscriptions stay, because their sessions and queues can have messages
+    sessions.disconnectSubscribers(new Set(added))
   }
 
   #list(): Promise<void> {

@@ -4,7 +4,6 @@ import type { HostExtension, Route, StoreMark } from '../exchanges/model/host-ex
 import { DEMAND_SHIFT } from '../exchanges/model/outcome.ts'
 import { DelayedMessages, delayMsOf } from './feeds/delayed-messages.ts'
 import { Feeds } from './feeds/feeds.ts'
-import { PartlyReadTopics } from './feeds/partly-read-topics.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
 import { TopicFeeds } from './feeds/topic-feeds.ts'
 import { type BridgeParts, DefinitionKind } from './model/bridge-parts.ts'
@@ -22,7 +21,6 @@ export class TopicBridge implements HostExtension {
   /** The state of `OtherGroups`, by topic and by outbox. The journal is loaded before that code. */
   readonly remotePositions: DefinedMap<RemotePosition>
   readonly receipts: DefinedMap<Receipt>
-  readonly partlyRead: PartlyReadTopics
   readonly exchange: TopicExchange
   readonly sessions: SessionBridge
   readonly streams: TopicStreams
@@ -37,9 +35,8 @@ export class TopicBridge implements HostExtension {
     this.topicFeeds = topicFeeds
     this.remotePositions = new DefinedMap(parts.engine, DefinitionKind.REMOTE_POSITION)
     this.receipts = new DefinedMap(parts.engine, DefinitionKind.RECEIPT)
-    this.partlyRead = new PartlyReadTopics(access.parts)
-    this.exchange = new TopicExchange(access, topicFeeds, this.partlyRead)
-    this.sessions = new SessionBridge(access, topicFeeds, this.exchange, this.partlyRead)
+    this.exchange = new TopicExchange(access, topicFeeds)
+    this.sessions = new SessionBridge(access, topicFeeds, this.exchange)
     topicFeeds.audiences.push(this.exchange, this.sessions)
     this.streams = new TopicStreams(access)
     this.delays = new DelayedMessages(access, feeds)

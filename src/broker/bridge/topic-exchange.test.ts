@@ -234,11 +234,13 @@ describe('from topics to amq.topic', () => {
 
   it('refuses to bind a topic that another broker has too', (t) => {
     const test = withOrders(t)
-    test.broker.bridge.partlyRead.spread = {
+    test.broker.bridge.access.spread = {
       lookUp: async () => undefined,
       groupsOf: () => ['other'],
       prepare: () => undefined,
-      outsidersOf: () => [],
+      isPartlyRead: () => false,
+      refuse: () => assert.fail(),
+      partlyRead: [],
     }
     assert.throws(() => test.subscribe('q', 'orders.#'), /must be on broker-a alone/)
   })

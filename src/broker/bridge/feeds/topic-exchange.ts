@@ -15,7 +15,6 @@ import { DefinedMap } from '../model/defined-map.ts'
 import type { Destination } from '../model/other-groups.ts'
 import { forExchange } from '../records/conversions.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
-import type { PartlyReadTopics } from './partly-read-topics.ts'
 import type { Audience, TopicFeeds } from './topic-feeds.ts'
 
 export function isTopicExchange(host: string, exchange: string): boolean {
@@ -26,14 +25,12 @@ export function isTopicExchange(host: string, exchange: string): boolean {
 export class TopicExchange implements Audience {
   readonly #access: TopicAccess
   readonly #feeds: TopicFeeds
-  readonly #partlyRead: PartlyReadTopics
   /** The number of bindings, by their first word. */
   readonly #counts = new Map<string, number>()
   /** Bindings that were made before their topic, by a user who may not read it. */
   readonly #barred: DefinedMap<true>
 
-  constructor(access: TopicAccess, feeds: TopicFeeds, partlyRead: PartlyReadTopics) {
-    this.#partlyRead = partlyRead
+  constructor(access: TopicAccess, feeds: TopicFeeds) {
     this.#access = access
     this.#feeds = feeds
     this.#barred = new DefinedMap(access.parts.engine, DefinitionKind.BARRED_BINDING)
@@ -94,7 +91,7 @@ export class TopicExchange implements Audience {
 
   prepareBinding({ key }: Binding): Promise<void> | undefined {
     const topic = this.#topicOf(key)
-    const { spread } = this.#partlyRead
+    const { spread } = this.#access
     if (!topic || !spread) return spread?.prepare(firstWordOf(key))
     return Promise.all([spread.lookUp(topic.name), spread.prepare(topic.name)]).then(() =>
       this.#access.others?.beforeBinding(topic.name),
@@ -114,13 +111,11 @@ export class TopicExchange implements Audience {
       this.#barred.set(keyOf(binding), true)
       return
     }
-    if (this.#partlyRead.has(name)) throw unmet(this.#partlyRead.refuse(name))
+    const { spread } = this.#access
+    if (spread?.isPartlyRead(name)) throw unmet(spread.refuse(name))
     if (!topic) return
     const reached = [settings.brokerName, ...(this.#access.others?.groupsOf(name) ?? [])]
-    if (
-      mappings.get(name) ||
-      this.#partlyRead.spread?.groupsOf(name).some((group) => !reached.includes(group))
-    )
+    if (mappings.get(name) || spread?.groupsOf(name).some((group) => !reached.includes(group)))
       throw unmet(
         `topic ${name} is static or has queues on other brokers. To bind it, it must be on ${settings.brokerName} alone, or on the groups of its catalogue`,
       )

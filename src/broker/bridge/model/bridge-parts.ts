@@ -47,10 +47,14 @@ export interface TopicSpread {
   lookUp(topic: string): Promise<void>
   /** The names of the brokers with queues of the topic. */
   groupsOf(topic: string): readonly string[]
-  /** Renews the result of `outsidersOf`. Undefined if that is recent. It never rejects. */
+  /** Renews the result of `isPartlyRead`. Undefined if that is recent. It never rejects. */
   prepare(name: string): Promise<void> | undefined
-  /** Those of `groupsOf` that share no catalogue with this broker. The name need not be that of a topic here. */
-  outsidersOf(name: string): readonly string[]
+  /** Whether one of them shares no catalogue with this broker. The name need not be that of a topic here. */
+  isPartlyRead(name: string): boolean
+  /** Reports that a subscriber of such a topic is refused. @returns the reason */
+  refuse(topic: string): string
+  /** Such topics that have or had subscribers. */
+  readonly partlyRead: readonly string[]
 }
 
 /** The kinds of the bridge's `Definitions`. */

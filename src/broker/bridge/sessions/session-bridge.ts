@@ -9,7 +9,6 @@ import type { Crossing, Sender } from '../../sessions/model/crossing.ts'
 import { type ForeignPermit, keyOfName, nameOfKey, type Origin } from '../../sessions/model/foreign.ts'
 import { firstLevelOf, matches, SESSION_FORMAT, withoutShare } from '../../sessions/model/names.ts'
 import type { Qos } from '../../sessions/model/options.ts'
-import type { PartlyReadTopics } from '../feeds/partly-read-topics.ts'
 import type { TopicExchange } from '../feeds/topic-exchange.ts'
 import type { Audience, TopicFeeds } from '../feeds/topic-feeds.ts'
 import type { Destination } from '../model/other-groups.ts'
@@ -34,10 +33,8 @@ export class SessionBridge implements Crossing, Audience {
   readonly #access: TopicAccess
   readonly #feeds: TopicFeeds
   readonly #exchange: TopicExchange
-  readonly #partlyRead: PartlyReadTopics
 
-  constructor(access: TopicAccess, feeds: TopicFeeds, exchange: TopicExchange, partlyRead: PartlyReadTopics) {
-    this.#partlyRead = partlyRead
+  constructor(access: TopicAccess, feeds: TopicFeeds, exchange: TopicExchange) {
     this.#access = access
     this.#feeds = feeds
     this.#exchange = exchange
@@ -63,7 +60,7 @@ export class SessionBridge implements Crossing, Audience {
 
   /** Call this before the first of these filters is added. @throws MqError busy */
   prepareFilters(filters: readonly string[]): void {
-    const { spread } = this.#partlyRead
+    const { spread } = this.#access
     const levels = new Set(filters.map((filter) => firstLevelOf(withoutShare(filter))))
     const waits = [...levels].filter((level) => level !== '#' && level !== '+' && spread?.prepare(level))
     if (waits.length > 0) throw new MqError('busy', 'the brokers of a topic are being looked up. Try again')
@@ -71,8 +68,8 @@ export class SessionBridge implements Crossing, Audience {
 
   admitFilter(filter: string, permit: ForeignPermit): boolean {
     const level = firstLevelOf(filter)
-    if (this.#partlyRead.has(level) && permit.mayUseTopic(level, 'Sub')) {
-      this.#partlyRead.refuse(level)
+    if (this.#access.spread?.isPartlyRead(level) && permit.mayUseTopic(level, 'Sub')) {
+      this.#access.spread.refuse(level)
       return false
     }
     const name = this.topicNamedBy(filter)?.name

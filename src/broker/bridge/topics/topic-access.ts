@@ -1,7 +1,7 @@
 import { groupOfTopic, PUBLIC_STREAM_PREFIX } from '../../../protocol/model/names.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import { QueueWatches } from '../../pull/queue-watches.ts'
-import type { BridgeParts } from '../model/bridge-parts.ts'
+import type { BridgeParts, TopicSpread } from '../model/bridge-parts.ts'
 import type { Destination, OtherGroups } from '../model/other-groups.ts'
 import { HeldRecords } from '../records/held-records.ts'
 import { ROUTED_EVERYWHERE, routedAt } from '../records/message-origin.ts'
@@ -15,6 +15,8 @@ export class TopicAccess {
   readonly hostTopics: HostTopics
   readonly held: HeldRecords
   others: OtherGroups | undefined
+  /** Undefined without NameServers. */
+  spread: TopicSpread | undefined
   #reader: RecordReader | undefined
   #writer: RecordWriter | undefined
   #watches: QueueWatches | undefined

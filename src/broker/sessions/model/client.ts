@@ -26,7 +26,7 @@ export interface ConnectRequest extends Identity {
   readonly will: Will | undefined
 }
 
-/** `unavailable`: the broker has lost its role, or could not store a change. `partlyRead`: see `PartlyReadTopics`. */
+/** `unavailable`: the broker has lost its role, or could not store a change. `partlyRead`: see `TopicSpread`. */
 export type CloseReason = 'takenOver' | 'operator' | 'unavailable' | 'partlyRead'
 
 /** `normal` discards the will, and `lost` publishes it. After `shutdown`, the client has a grace period to return. */

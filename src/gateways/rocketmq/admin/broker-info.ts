@@ -88,7 +88,7 @@ function extend(
   facts: Readonly<Record<string, string>>,
 ): void {
   for (const [name, value] of Object.entries(facts)) info.set(name, value)
-  const { names } = bridge.partlyRead
+  const names = bridge.access.spread?.partlyRead ?? []
   if (names.length > 0) info.set(PARTLY_READ_INFO, names.join(' '))
   info.set(PERMISSION_INFO, String(settings.brokerPermission))
   for (const [kind, count] of clientCounts(clients)) info.set(CLIENTS_INFO + kind, String(count))
