@@ -139,13 +139,13 @@ function show(namesrv, command, width) {
   const shown = tmux('capture-pane', '-p', '-J', '-t', session).trimEnd()
   tmux('kill-session', '-t', session)
   process.stdout.write(`${'─'.repeat(width)}\n$ ternmq ${command}\n${shown}\n`)
-  const tooLong = shown.split('\n').filter((each) => each.trimEnd().length > width && !isMessage(each))
+  const tooLong = shown.split('\n').filter((each) => each.trimEnd().length > width && !isOneLine(each))
   assert.deepEqual(tooLong, [], `these lines wrap:\n${tooLong.join('\n')}`)
 }
 
-/** Lines that contain a message may be longer than the terminal. */
-function isMessage(line) {
-  return /@\d+ \d{4}-\d\d-\d\d /.test(line)
+/** A message, and the status that a monitoring system reads from `check`, must stay in one line. */
+function isOneLine(line) {
+  return /@\d+ \d{4}-\d\d-\d\d |^(OK|WARNING|CRITICAL): .* \| /.test(line)
 }
 
 function tmux(...words) {
