@@ -131,7 +131,8 @@ export class Session {
     lane.consumerTag = undefined
   }
 
-  settle({ channel, held, settled }, { how, pick, multiple, requeue }) {
+  settle(lane, { how, pick, multiple, requeue }) {
+    const { channel, held, settled } = lane
     if (held.length === 0) return []
     const at = pick % held.length
     const message = { fields: { deliveryTag: held[at] } }
@@ -139,6 +140,7 @@ export class Session {
     else channel[how](message, multiple, requeue)
     const tags = multiple && how !== 'reject' ? held.splice(0, at + 1) : held.splice(at, 1)
     settled?.push(...tags)
+    lane.commitRequeues ||= settled && requeue && how !== 'ack'
     return tags
   }
 
@@ -160,6 +162,9 @@ export class Session {
 
   async endTx(lane, { end }) {
     if (!lane.settled) return
+    // TernMQ applies a commit in the order of its parts. In RabbitMQ, its acks can overtake its requeues and free the prefetch
+    if (lane.commitRequeues && lane.settled.length > 1) await this.cancel(lane)
+    lane.commitRequeues = false
     if (end === 'rollback') lane.held = [...lane.held, ...lane.settled].sort((a, b) => a - b)
     lane.settled = []
     await tx[end](lane.channel)
