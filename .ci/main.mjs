@@ -119,7 +119,7 @@ async function runLongTier(chosen, commit, run) {
 
 function printHelp() {
   const row = (name, { command, node }, more = '') =>
-    `  ${name.padEnd(24)}${more}${command.replace(' --silent', '')}${node ? ` (Node.js ${node})` : ''}`
+    `  ${name.padEnd(28)}${more}${command.replace(' --silent', '')}${node ? ` (Node.js ${node})` : ''}`
   const lastPass = (pass) =>
     pass
       ? `${pass.date.slice(0, 10)} ${pass.commit} ${String(Math.ceil(pass.seconds / 60)).padStart(2)} min`

@@ -15,7 +15,7 @@ export function printSummary(results, logDir) {
 
 export function lineOf({ beganS, cpuS, failed, name, wallS }) {
   const [wall, cpu, began] = [wallS, cpuS, beganS].map((seconds) => `${String(seconds).padStart(4)} s`)
-  return `--- ${name.padEnd(24)}${wall}, CPU ${cpu}, began at ${began}: ${failed > 0 ? 'FAILED' : 'ok'}`
+  return `--- ${name.padEnd(28)}${wall}, CPU ${cpu}, began at ${began}: ${failed > 0 ? 'FAILED' : 'ok'}`
 }
 
 /** The failed tests and their causes, without stacks. The end of the output if it lists no causes. */
