@@ -189,10 +189,13 @@ export class PopAcks {
       this.#parts.metadata.whenFlushed(done, this.#parts.metadata.hasRoom)
       return
     }
-    const { queueOffset } = message
-    const point = this.#holder(message)
-    if (!point?.settle(queueOffset)) done(true)
-    else if (!this.#parts.unlogged.settle(point, queueOffset, done)) this.#settle(point, queueOffset, done)
+    const { group, queueId, queueOffset, topic } = message
+    const { inFlight, unlogged } = this.#parts
+    const offsets = this.#parts.offsets.find(group, topic)
+    const point = inFlight.holder(offsets, queueId, queueOffset)
+    if (offsets && !point) unlogged.repeat({ offsets, queueId }, queueOffset, done)
+    else if (point?.popTimeMs !== message.popTimeMs || !point.settle(queueOffset)) done(true)
+    else if (!unlogged.settle(point, queueOffset, done)) this.#settle(point, queueOffset, done)
   }
 
   #settle(point: PopCheckPoint, queueOffset: number, done: AckDone): void {

@@ -11,7 +11,7 @@ import type { ReviveLog } from './revive-log.ts'
 const WAITS = { record: 2, urgent: 15, fail: 25 } as const
 
 interface WaitingAck {
-  readonly queue: PopPlace
+  readonly queue: Pick<PopPlace, 'offsets' | 'queueId'>
   readonly queueOffset: number
   readonly done: (isStored: boolean) => void
   ticks: number
@@ -83,17 +83,23 @@ export class UnloggedPops {
   settle(point: PopCheckPoint, queueOffset: number, done?: (isStored: boolean) => void): boolean {
     if (!this.#points.has(point)) return false
     this.#parts.inFlight.settled(point, queueOffset)
-    if (done) this.#wait(point, queueOffset, done)
+    if (done) this.#wait(point.queue, queueOffset, done)
     return true
   }
 
   /** Calls back when a start would use the recorded ack of a message. It ignores those from the group's offset on. */
   whenPassed(point: PopCheckPoint, queueOffset: number, done: WaitingAck['done']): void {
-    if (this.#logEnds.has(point) || this.#points.size > 0) this.#wait(point, queueOffset, done)
+    if (this.#logEnds.has(point) || this.#points.size > 0) this.#wait(point.queue, queueOffset, done)
     else done(true)
   }
 
-  #wait({ queue }: PopCheckPoint, queueOffset: number, done: WaitingAck['done']): void {
+  /** Confirms the ack of a message that nobody holds. An earlier ack may have ended it only in memory, and failed. */
+  repeat(queue: WaitingAck['queue'], queueOffset: number, done: WaitingAck['done']): void {
+    if (this.#points.size + this.#logEnds.size > 0) this.#wait(queue, queueOffset, done)
+    else done(this.#parts.metadata.hasRoom)
+  }
+
+  #wait(queue: WaitingAck['queue'], queueOffset: number, done: WaitingAck['done']): void {
     this.#acks.push({ queue, queueOffset, done, ticks: 0 })
     if (!this.#willConfirm) this.#parts.addWork(this.#confirm)
     this.#willConfirm = true
