@@ -306,7 +306,6 @@ export class Broker extends Lifecycle {
     this.closingQueues = new ClosingQueues(core)
     this.files = new StoreAdmin(core)
     this.pops = new PopService({ ...reading, metadata, random: random.fork('pop') })
-    this.obsolete.topics.push(this.pops.stateTopic)
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })
     this.popNotifications = new PopNotifications({ ...core, pops: this.pops })
     this.requestModes = new MessageRequestModes({

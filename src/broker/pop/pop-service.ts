@@ -18,7 +18,6 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
-import type { StateTopic } from '../retention/obsolete-records.ts'
 import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
 import type { RetryOwners } from '../retry/retry-owners.ts'
@@ -136,12 +135,6 @@ export class PopService implements BrokerFeature {
     this.retries = new PendingRetries({ ...parts, ...shared, onFree: (queue) => this.#free(queue) })
     this.#foreign = new ForeignCheckPoints({ ...parts, ...shared, onImported: () => this.#arm() })
     this.#redelivery = new Redelivery({ ...parts, ...shared, unlogged, onPostponed: () => this.#arm() })
-  }
-
-  /** The revive log. `#trim` commits the offset before its first needed record. */
-  get stateTopic(): StateTopic {
-    const { topic } = this.#reviveLog
-    return { topic, neededFrom: () => this.#parts.offsets.find(SystemGroup.REVIVE, topic)?.get(0) ?? 0 }
   }
 
   /** Registers a callback for when a group may pop from an ordered queue again. */

@@ -31,14 +31,15 @@ export function keepRulesOf({ owner, policies, sizes, obsolete, starts, store }:
   }
   const offsets = new Map(starts.table.all)
   const deletions = new Map(store.deletions.all)
-  const [{ census }, { live }] = [owner, obsolete]
-  const liveOf: KeepRules['liveOf'] = (queue) => census?.liveOf(queue) ?? obsolete.liveOf(queue, live)
+  const [{ census }, { live, source }] = [owner, obsolete]
+  const liveOf: KeepRules['liveOf'] = (queue) =>
+    queue.topic === source?.topic ? live : census?.liveOf(queue)
   const tier = store.isTiered ? tierRulesOf({ policies, sizes, store }) : undefined
   const hasOwnRule = (topic: string): boolean => topic === owner.topic || classes.has(topic)
   return {
     hasProtected: tier !== undefined || classes.size > 0 || owner.isUsed,
     startOf: ({ queueId, topic }) => {
-      if (topic === owner.topic || live.has(topic)) return liveOf({ topic, queueId })?.first ?? 0
+      if (topic === owner.topic || topic === source?.topic) return liveOf({ topic, queueId })?.first ?? 0
       // a carried part that is still needed holds its files
       return topic === RETAINED_TOPIC ? Number.POSITIVE_INFINITY : (offsets.get(topic)?.get(queueId) ?? 0)
     },

@@ -13,26 +13,25 @@ const REST_MS = 5000
 const SORTED_RECORDS_MIN = 10_000
 
 /** A system topic with one queue, whose records are of no use once the tables have their effects. */
-export interface StateTopic {
+interface StateTopic {
   readonly topic: string
   /** A start needs all records from this offset on. */
   neededFrom(): number
   /** The earlier records that are needed too. */
-  neededOffsets?(): number[]
+  neededOffsets(): number[]
 }
 
 interface Census {
-  /** By topic. */
-  readonly live: ReadonlyMap<string, NeededOffsets>
+  readonly live: NeededOffsets
   /** The records that replace the others are before this log offset. */
   readonly logEnd: number
 }
 
-/** Finds the records of state topics that no start or takeover needs. Each replica does so from its own tables. */
+/** Finds the records of a state topic that no start or takeover needs. Each replica does so from its own tables. */
 export class ObsoleteRecords {
-  /** By topic. It is replaced, and never changed. */
-  live: Census['live'] = new Map()
-  readonly topics: StateTopic[] = []
+  source: StateTopic | undefined
+  /** It is replaced, and never changed. */
+  live: NeededOffsets | undefined
   readonly #store: MessageStore
   readonly #metadata: { storeAll(): Promise<boolean> }
   #pending: Census | undefined
@@ -45,18 +44,17 @@ export class ObsoleteRecords {
 
   /** False for a store that RocketMQ can still open. */
   get areWorthSorting(): boolean {
-    const hasLeftRocketmq = this.#store.features.state.format >= SEGMENTS.level
-    return hasLeftRocketmq && this.topics.some(({ topic }) => this.#endOf(topic) >= SORTED_RECORDS_MIN)
+    return this.#store.features.state.format >= SEGMENTS.level && this.#end >= SORTED_RECORDS_MIN
   }
 
-  liveOf({ queueId, topic }: TopicQueue, live = this.live): LiveOffsets | undefined {
-    return queueId === 0 ? live.get(topic) : undefined
+  liveOf({ topic }: TopicQueue): LiveOffsets | undefined {
+    return topic === this.source?.topic ? this.live : undefined
   }
 
   /** Updates `live`. A census counts when its tables and its log are durable, and the replicas have that log. */
   async findDead(urgency: Urgency): Promise<void> {
     const { copyRule, log } = this.#store
-    if (!this.#isValid(this.live)) this.live = new Map()
+    if (!this.#isValid(this.live)) this.live = undefined
     const census = this.#pending ?? this.#take(urgency)
     this.#pending = census
     if (!census) return
@@ -72,29 +70,24 @@ export class ObsoleteRecords {
 
   #take(urgency: Urgency): Census | undefined {
     const nowMs = this.#store.clock.monoMs()
-    if (urgency === 'none' && nowMs < this.#restsUntilMs) return undefined
+    if (!this.source || (urgency === 'none' && nowMs < this.#restsUntilMs)) return undefined
     this.#restsUntilMs = nowMs + REST_MS
-    const live = new Map(this.live)
-    let hasChanged = false
-    for (const source of this.topics) {
-      const [from, end] = [source.neededFrom(), this.#endOf(source.topic)]
-      // the tables of a slave can be ahead of its log
-      if (from >= end || from <= (live.get(source.topic)?.from ?? 0)) continue
-      const offsets = source.neededOffsets?.() ?? []
-      if (offsets.some((offset) => offset >= end)) continue
-      live.set(source.topic, new NeededOffsets(from, offsets))
-      hasChanged = true
-    }
-    return hasChanged ? { live, logEnd: this.#store.confirmedEnd } : undefined
+    const [from, end] = [this.source.neededFrom(), this.#end]
+    // the tables of a slave can be ahead of its log
+    if (from >= end || from <= (this.live?.from ?? 0)) return undefined
+    const offsets = this.source.neededOffsets()
+    if (offsets.some((offset) => offset >= end)) return undefined
+    return { live: new NeededOffsets(from, offsets), logEnd: this.#store.confirmedEnd }
   }
 
   /** A slave can get older tables from a new master. */
-  #isValid(live: Census['live']): boolean {
-    return this.topics.every((source) => source.neededFrom() >= (live.get(source.topic)?.from ?? 0))
+  #isValid(live: NeededOffsets | undefined): boolean {
+    return (this.source?.neededFrom() ?? 0) >= (live?.from ?? 0)
   }
 
-  #endOf(topic: string): number {
-    return orIfUnreadable(0, () => this.#store.queues.existing(topic, 0)?.maxOffset ?? 0)
+  get #end(): number {
+    const { source } = this
+    return source ? orIfUnreadable(0, () => this.#store.queues.existing(source.topic, 0)?.maxOffset ?? 0) : 0
   }
 }
 

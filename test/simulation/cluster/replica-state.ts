@@ -64,7 +64,7 @@ function* liveRecords(
 ): Generator<string> {
   if (!store.queues.has(topic) || policies.of(topic).isCompacted) return
   // each replica frees the obsolete records of a state topic at its own time
-  const neededFrom = obsolete.topics.find((each) => each.topic === topic)?.neededFrom() ?? 0
+  const neededFrom = obsolete.source?.topic === topic ? obsolete.source.neededFrom() : 0
   for (const queue of store.queues.allOf(topic))
     for (let offset = Math.max(views.of(queue).start, neededFrom); offset < queue.maxOffset; offset++) {
       const position = queue.entrySync(offset)?.physicalOffset ?? -1

@@ -10,6 +10,7 @@ import type { CopyRule } from '../../../store/append/durability.ts'
 import { JOURNAL_FOLDER } from '../../../store/files/store-layout.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../test-kit/broker-fixture.ts'
 import { type TestHeld, TestPops } from '../../test-kit/test-pops.ts'
+import { sortEarly } from '../../test-kit/test-reclaim.ts'
 import { DurableTrims } from './durable-trims.ts'
 
 const JOURNALS = JOURNAL_FOLDER.pathIn('/store')
@@ -120,6 +121,16 @@ it('a popped message survives a power loss that takes its retry or its new invis
     await clock.advance(3000)
     assert.equal(await (await stage.afterPowerLoss()).drain(), 'a')
   }
+})
+
+it('acknowledged pops stay so after their log file is sorted, while an earlier message is renewed [sweep]', async () => {
+  const stage = await Stage.open('abcdef', 'plenty')
+  const held = await stage.one()
+  for (let left = 5; left > 0; left--) assert.ok(await stage.ack(await stage.one()))
+  assert.ok(await stage.change(held, 50_000))
+  await stage.test.clock.advance(25_000)
+  await sortEarly(stage.test)
+  assert.equal(await stage.restarted().drain(), 'a')
 })
 
 it('a lost check point that a full disk has refused is written before the next pop [sweep]', async () => {
@@ -318,14 +329,17 @@ describe('pops on a nearly full disk', () => {
     assert.equal(await stage.restarted().drain(), 'ac')
   })
 
-  it('refuse an ack that cannot be stored', async () => {
+  it('refuse an ack that cannot be stored, and also its repetition', async () => {
     const stage = await Stage.open('ab', 'none')
     await stage.one()
     stage.disk.fail(({ kind, path }) => kind === 'write' && path.includes('commitlog'), 'ENOSPC')
     const results: boolean[] = []
-    stage.test.broker.pops.acks.ack(await stage.one(), (isStored) => results.push(isStored))
-    await stage.test.clock.advance(3000)
-    assert.deepEqual(results, [false])
+    const message = await stage.one()
+    for (let count = 0; count < 2; count++) {
+      stage.test.broker.pops.acks.ack(message, (isStored) => results.push(isStored))
+      await stage.test.clock.advance(3000)
+    }
+    assert.deepEqual(results, [false, false])
   })
 
   it('retry messages while there is space for that', async () => {

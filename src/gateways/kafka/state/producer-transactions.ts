@@ -104,14 +104,14 @@ export class ProducerTransactions {
       revise: (state) => ({ ...state, offsets: this.pendingOffsets.validOf(state.offsets) }),
       stored: (state) => this.#stored(state),
     })
-    parts.obsolete.topics.push({
+    parts.obsolete.source = {
       topic: TRANSACTION_TABLE.topic,
       neededFrom: () => this.#table.neededFrom,
       neededOffsets: () => [
         ...this.#table.neededOffsets,
         ...Array.from(this.#committed.table.all.values(), ({ at }) => at),
       ],
-    })
+    }
     this.#markers = new Markers(parts)
     this.#open = new OpenTransactions(parts.scope, this.pendingOffsets, (state) => this.#timeOut(state))
     parts.confirmations.onSlaveCaughtUp = () => this.#renewPromises()
