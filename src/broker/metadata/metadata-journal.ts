@@ -80,6 +80,8 @@ export class MetadataJournal {
   #end = 0
   /** Size of the reserve that has become this journal; 0 for any other journal. */
   #ownedBytes = 0
+  /** Whether this journal lacks lines. Its other lines would then undo changes in newer files. */
+  #hasGap = false
   #addedBytes = 0
   /** The journals before this number are synced, with their names. */
   #syncedNumber = 0
@@ -145,7 +147,7 @@ export class MetadataJournal {
    */
   mustContinue(isDiskTight: () => boolean): boolean {
     this.flush()
-    const hasBlocks = this.#ownedBytes - this.#end >= COMMIT_BYTES && !this.#isInDoubt
+    const hasBlocks = this.#ownedBytes - this.#end >= COMMIT_BYTES && !this.#isInDoubt && !this.#hasGap
     return hasBlocks && (this.#space?.isOutOfSpace === true || isDiskTight())
   }
 
@@ -182,6 +184,7 @@ export class MetadataJournal {
     this.#twins.begin(nameOf(this.#number))
     this.#end = 0
     this.#ownedBytes = ownedBytes
+    this.#hasGap = false
     this.#isNamed = false
     this.#isInDoubt = true
     this.#write(file, Buffer.concat(this.#unsynced))
@@ -323,6 +326,7 @@ export class MetadataJournal {
       this.#append(bytes)
     } catch (error) {
       this.#isInDoubt ||= syncsAtOnce
+      this.#hasGap = true
       this.#onFailed(error, false)
     }
     if (!syncsAtOnce) return

@@ -120,6 +120,30 @@ describe('groups of Kafka clients', () => {
     assert.deepEqual(await committed(kafka), [3, 'm'])
   })
 
+  it('keep offsets that were too many for the journal of a full disk, once the tables are written', async (t) => {
+    const clock = new VirtualClock(TEST_START_MS)
+    const disk = new FaultyDisk({ clock, capacityBytes: 32 * 1024 * 1024 })
+    const { test } = await open(t, { host: testHost(disk, clock) })
+    const { broker } = test
+    test.topic('orders', 1)
+    for (const body of 'abcde') await test.send({ topic: 'orders', body })
+    const set = async (count: number, offset: number): Promise<void> => {
+      for (let group = count - 1; group >= 0; group--)
+        broker.offsets.of(`group-${group}`, 'orders').commit(0, offset)
+      await clock.advance(100)
+    }
+    await clock.advance(2000)
+    disk.isFilledExternally = true
+    for (let count = 0; count < 300; count++) await set(1, 4 + (count % 2))
+    await set(3000, 2)
+    disk.isFilledExternally = false
+    const { freeBytes, totalBytes } = disk.space('/')
+    disk.capacityBytes = totalBytes - freeBytes + 900 * 1024
+    await clock.advance(20_000)
+    const next = await TestKafka.open(t, { host: testHost(disk.copy(), new VirtualClock(clock.nowMs())) })
+    assert.equal(next.test.broker.offsets.find('group-0', 'orders')?.get(0), 2)
+  })
+
   it('confirm only commits that survive a kill, while another program takes each free block', async (t) => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock, capacityBytes: 32 * 1024 * 1024 })
