@@ -64,6 +64,11 @@ function settle(
   const errorCode = ErrorCode.INVALID_RECORD_STATE
   if (verdicts.renewed.length > 0 && !groupSettingsOf(parts, session.group).mayRenew)
     return { errorCode, errorMessage: 'the group may not renew locks (share.renew.acknowledge.enable)' }
+  if (!parts.broker.canStoreOffsets)
+    return {
+      errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+      errorMessage: 'the disk has no space for acknowledgements',
+    }
   const partition = parts.partitions.find(session.group, led.view.queue)
   if (!partition?.settle(session, verdicts))
     return { errorCode, errorMessage: 'the member does not hold these records. Their locks may have expired' }

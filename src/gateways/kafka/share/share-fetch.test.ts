@@ -64,6 +64,16 @@ describe('a share fetch', () => {
     )
   })
 
+  it('refuses acknowledgements that a full disk cannot store, and takes them later', async (t) => {
+    const [kafka, ann] = await opened(t, 'whole')
+    await produce(kafka, 3)
+    await ann.fetch()
+    const full = t.mock.getter(kafka.test.broker, 'canStoreOffsets', () => false)
+    assert.deepEqual([await ann.ack(0, 2, ACCEPT), offsetOf(kafka)], [ErrorCode.COORDINATOR_NOT_AVAILABLE, 0])
+    full.mock.restore()
+    assert.deepEqual([await ann.ack(0, 2, ACCEPT), offsetOf(kafka)], [NONE, 3])
+  })
+
   it('refuses invalid acknowledgements and session epochs', async (t) => {
     const [kafka, ann, bob] = await opened(t, 'whole', { 'renew.acknowledge.enable': 'false' })
     await produce(kafka, 3)
