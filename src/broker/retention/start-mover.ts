@@ -134,29 +134,15 @@ export class StartMover implements BrokerFeature {
     if (this.#parts.scope.isClosed) return
     const slices = new WorkSlices(clock)
     const own = [...policies.topics()].filter((topic) => policies.of(topic).ownsExpiry)
-    for (const topic of new Set([...own, ...retained.parts.topics])) {
+    const all = this.#isOverdue ? this.#parts.topics.all().map(({ name }) => name) : []
+    const overdue = new Set(all.filter((name) => !isSystemTopic(name)))
+    this.#isOverdue = false
+    for (const topic of new Set([...own, ...retained.parts.topics, ...overdue])) {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (this.#parts.scope.isClosed) return
-      await this.#move(topic, slices).catch((error) => this.#failed(error))
+      await this.#move(topic, slices, overdue.has(topic)).catch((error) => this.#failed(error))
     }
     if (this.#parts.store.tier) await this.#moveInVolumes(slices).finally(() => void this.#remote.search())
-    if (this.#isOverdue) await this.#moveOverdue(slices)
-  }
-
-  async #moveOverdue(slices: WorkSlices): Promise<void> {
-    const { policies, retained, scope, store, topics, views } = this.#parts
-    this.#isOverdue = false
-    for (const topic of topics.all()) {
-      const [{ name }, starts] = [topic, new Map<number, number>()]
-      if (isSystemTopic(name) || policies.of(name).ownsExpiry) continue
-      for (const queue of usedQueuesOf(this.#parts, name)) {
-        const start = await this.#startOf(queue, store.keptMs)
-        starts.set(queue.queueId, Math.min(start, views.of(queue, 'topic').stableEnd))
-        if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-        if (scope.isClosed) return
-      }
-      if (!topic.isDeleted && !policies.of(name).ownsExpiry) retained.starts.raise(name, starts)
-    }
   }
 
   /** Topics without a setting lose their log files once a day. A volume expires as a whole, and can span weeks. */
@@ -181,11 +167,11 @@ export class StartMover implements BrokerFeature {
     }
   }
 
-  async #move(name: string, slices: WorkSlices): Promise<void> {
+  async #move(name: string, slices: WorkSlices, isOverdue: boolean): Promise<void> {
     const { retained, policies, sizes, store, topics, views } = this.#parts
     const [topic, policy] = [topics.get(name), policies.of(name)]
     const { ownsExpiry, retentionBytes } = policy
-    const retentionMs = keptMsOf(policy, ownsExpiry ? store.keptMs : Number.POSITIVE_INFINITY)
+    const retentionMs = keptMsOf(policy, ownsExpiry || isOverdue ? store.keptMs : Number.POSITIVE_INFINITY)
     const starts = new Map<number, number>()
     for (const queue of usedQueuesOf(this.#parts, name)) {
       const byTime = await this.#startOf(queue, retentionMs)

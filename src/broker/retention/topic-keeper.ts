@@ -144,7 +144,7 @@ export class TopicKeeper implements Keeper {
   }
 
   isDecided(queue: ConsumeQueue, end: number): boolean {
-    return this.#parts.producers.isDecided(queue, end)
+    return end <= this.#parts.producers.stableEnd(queue)
   }
 
   async saveStateBefore(end: number): Promise<boolean> {
