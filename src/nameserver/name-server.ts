@@ -92,7 +92,6 @@ export class NameServer {
     this.#routes = new RouteTable(this.#config.values)
     this.#keptFile = keptPath === undefined ? undefined : new KeptFile(host, keptPath, this.#routes)
     this.#routes.onChange = () => this.#keptFile?.changed()
-    if (this.#routes.kept.all.size > 0) this.#keptFile?.changed()
     this.#routes.onLeftovers = () => void this.#sweep()
     this.#startedMs = host.clock.monoMs()
     this.#scanLater()

@@ -31,7 +31,6 @@ it('an isolated NameServer closes only the connections of official clients, and 
   await clock.advance(1000)
   assert.equal(open.size, 4)
   isIsolated = true
-  connect('broker', RequestCode.BROKER_HEARTBEAT)
   await clock.advance(1000)
   namesrv.stop()
   assert.deepEqual([...open.keys()], ['own', 'broker'])

@@ -4,7 +4,9 @@ import type { HeaderScan } from '../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 
+/** Time between two checks while the NameServer is isolated, and while it is not. */
 const CHECK_MS = 100
+const WATCH_MS = 1000
 
 /** Time for the first request of a broker or a tool. */
 const SILENT_MS_MAX = 300
@@ -29,12 +31,13 @@ export class IsolatedNamesrv {
 
   /** Called for each request. */
   note(connection: RemotingConnection, header: HeaderScan): void {
+    if (!this.#stays.get(connection))
+      this.#stays.set(
+        connection,
+        header.code !== RequestCode.GET_ROUTEINFO_BY_TOPIC || readsListedRoutes(header),
+      )
+    // a NameServer becomes isolated only after heartbeats, and may get none then
     if (header.code === RequestCode.BROKER_HEARTBEAT && !this.#timer) this.#check()
-    if (this.#stays.get(connection)) return
-    this.#stays.set(
-      connection,
-      header.code !== RequestCode.GET_ROUTEINFO_BY_TOPIC || readsListedRoutes(header),
-    )
   }
 
   stop(): void {
@@ -42,12 +45,9 @@ export class IsolatedNamesrv {
   }
 
   #check(): void {
-    this.#timer = this.#isIsolated() ? this.#clock.after(CHECK_MS, () => this.#close()) : undefined
-  }
-
-  #close(): void {
-    this.#check()
-    if (!this.#timer) return
+    const isIsolated = this.#isIsolated()
+    this.#timer = this.#clock.after(isIsolated ? CHECK_MS : WATCH_MS, () => this.#check())
+    if (!isIsolated) return
     const nowMs = this.#clock.monoMs()
     for (const connection of this.#connections())
       if (!(this.#stays.get(connection) ?? nowMs - connection.lastActiveMs < SILENT_MS_MAX)) connection.end()

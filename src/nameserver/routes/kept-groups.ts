@@ -105,14 +105,9 @@ export class KeptGroups {
   /** Whether Raft groups are registered, and no broker is usable. The machine may be cut off from the others. */
   isIsolated(nowMs: number): boolean {
     const brokers = [...this.#brokers.all()]
-    return (
-      !this.isOnlyNamesrv && brokers.some(isRaftGroup) && !brokers.some((each) => this.#isUsable(each, nowMs))
-    )
-  }
-
-  #isUsable(broker: Broker, nowMs: number): boolean {
     // only Raft members send a heartbeat every second
-    return !isRaftGroup(broker) || this.leadOf(broker.name, nowMs) !== undefined
+    const isUnusable = (each: Broker): boolean => isRaftGroup(each) && !this.leadOf(each.name, nowMs)
+    return !this.isOnlyNamesrv && brokers.length > 0 && brokers.every(isUnusable)
   }
 }
 
