@@ -42,6 +42,7 @@ class Cluster {
   readonly unlisted = new Set<string>()
   readonly wiped = new Set<string>()
   readonly codes: number[] = []
+  orderTopicConf = ''
   readonly #t: TestContext
 
   constructor(t: TestContext) {
@@ -117,7 +118,13 @@ class Cluster {
       ...{ brokerName, readQueueNums: 1, writeQueueNums: 1, topicSysFlag: 0 },
       perm: this.wiped.has(brokerName) ? 4 : 6,
     }))
-    return { body: encodeTopicRouteData({ brokerDatas, queueDatas, filterServerTable: new Map() }, 'strict') }
+    const route = {
+      brokerDatas,
+      queueDatas,
+      filterServerTable: new Map(),
+      orderTopicConf: this.orderTopicConf,
+    }
+    return { body: encodeTopicRouteData(route, 'strict') }
   }
 }
 
@@ -212,6 +219,18 @@ describe('ClusterRoutes', () => {
     cluster.unlisted.delete('a:1')
     assert.deepEqual([await cluster.hostsAt(a), await cluster.hostsAt(a, 'only-b')], [['a', 'b'], ['b']])
     assert.equal(a.test.broker.topics.get('only-b'), undefined)
+  })
+
+  it('keeps the queues of a group that is down while a restarted NameServer lists no broker', async (t) => {
+    const { cluster, a } = start(t)
+    cluster.orderTopicConf = 'a:2;b:3;down:2'
+    await cluster.hostsAt(a)
+    for (const address of cluster.members.keys()) cluster.unlisted.add(address)
+    await cluster.hostsAt(a)
+    assert.deepEqual(
+      a.routes.unavailableOf('orders').map(({ brokerName }) => brokerName),
+      ['down'],
+    )
   })
 
   it('asks the brokers of other topics while the NameServer is down', async (t) => {

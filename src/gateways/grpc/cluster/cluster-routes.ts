@@ -250,7 +250,8 @@ export class ClusterRoutes implements GrpcCluster {
 
   #keep(topic: string, { listed, others }: Pick<View, 'listed' | 'others'>): View {
     const { host, topics } = this.#broker
-    const view = { listed, others, loadedMs: host.clock.monoMs() }
+    // a NameServer that has just started lists no topic, and so none of its groups that are down
+    const view = { listed: listed ?? this.#viewOf(topic)?.listed, others, loadedMs: host.clock.monoMs() }
     const exists = topics.get(topic) !== undefined || [...others.values()].some((route) => route?.topic)
     const placed = this.#placements.find(topic)
     if (exists) this.#views.set(this.#placements.retain(topic), view)
