@@ -66,3 +66,13 @@ it('ServerList asks the next server after an isolated one, which still responds 
   silent.add('good')
   assert.equal((await clock.advanceUntilSettled(servers.invoke({ code: 105 }), 1000)).remark, 'isolated')
 })
+
+it('ServerList leaves a server once, although several of its responses ask for that', async () => {
+  const servers = new ServerList(['a', 'b'], {
+    clock: new VirtualClock(0),
+    client: unused,
+    onSkipped: assert.fail,
+  })
+  await Promise.all([0, 1].map(() => servers.first(async () => undefined).then(() => servers.skip())))
+  assert.equal(servers.current, 'b')
+})

@@ -27,6 +27,7 @@ export class ServerList {
   readonly addresses: readonly string[]
   readonly #parts: ServerListParts
   #current: number
+  #responded = 0
 
   /** @param addresses `host:port` */
   constructor(addresses: readonly string[], parts: ServerListParts) {
@@ -40,9 +41,9 @@ export class ServerList {
     return this.addresses[this.#current] ?? ''
   }
 
-  /** Makes the next server the first one to ask. */
+  /** Makes the server after the one that has responded last the first one to ask. */
   skip(): void {
-    this.#current = (this.#current + 1) % this.addresses.length
+    this.#current = (this.#responded + 1) % this.addresses.length
   }
 
   /**
@@ -102,6 +103,7 @@ export class ServerList {
             isDone = true
             timer?.cancel()
             this.#current = index
+            this.#responded = index
             resolve(value)
           },
           (error: unknown) => {
