@@ -4,7 +4,7 @@ import { sessionProblems } from '../admin/reports/session-problems.ts'
 import type { Broker } from '../broker/broker.ts'
 import { figuresOf, LARGEST_MAX } from '../broker/reports/queue-census.ts'
 import { sessionsReport } from '../broker/reports/session-census.ts'
-import type { Alert, AlertKind } from '../protocol/body/alerts.ts'
+import { type AlertKind, isAboutQueue, queueOfSubject, subjectOfQueue } from '../protocol/body/alerts.ts'
 import type { QueueFigures, QueueReport } from '../protocol/body/host-reports.ts'
 import type { Reading } from './alert-book.ts'
 import { ratioOf, stateBelow } from './group-readings.ts'
@@ -28,24 +28,14 @@ export function* queueReadings(
   }
   const subjects = new Set(open.map(({ subject }) => subject))
   for (const figures of report.largest)
-    if (subjects.size < LARGEST_MAX || figures.purpose === 'recovered') subjects.add(subjectOf(figures))
+    if (subjects.size < LARGEST_MAX || figures.purpose === 'recovered') subjects.add(subjectOfQueue(figures))
   for (const subject of subjects) {
-    const [vhost = '', ...name] = subject.split('/')
-    const queue = broker.queues.find(decodeURIComponent(vhost) || '/', name.join('/'))
+    const queue = broker.queues.find(...queueOfSubject(subject))
     if (!queue) continue
     const figures = figuresOf(broker, queue)
     yield readingsOf(QUEUE_KINDS, subject, problemsOfQueue(brokerName, figures))
     yield [{ kind: 'queueBacklog', subject, state: backlogState(figures, backlogLimit) }]
   }
-}
-
-function isAboutQueue(alert: Alert): alert is Alert & { readonly kind: AlertKind } {
-  return [...QUEUE_KINDS, 'queueBacklog'].includes(alert.kind)
-}
-
-/** `shop/orders`, and `/orders` in the default virtual host. */
-function subjectOf({ queue, vhost }: QueueFigures): string {
-  return `${vhost === '/' ? '' : vhost.replace(/[%/]/g, encodeURIComponent)}/${queue}`
 }
 
 function readingsOf(kinds: readonly AlertKind[], subject: string, problems: readonly Problem[]): Reading[] {

@@ -193,7 +193,7 @@ describe('the commands for queues', () => {
     assert.match((await cli.sees('doctor --read-only', 'finding')).join(), /Warning: only AMQP/)
   })
 
-  it('name a queue that fills the disk only to users who may list it', async (t) => {
+  it('name a queue that fills the disk, or has an alert, only to users who may list it', async (t) => {
     const { cli, system } = await start(t, GUARDED)
     cli.credentials = ROOT
     await cli.does(
@@ -220,6 +220,18 @@ describe('the commands for queues', () => {
       assert.match(text, /queue 4[\d.]* KiB \(name not shown\)/)
       assert.doesNotMatch(text, /payroll/)
     }
+    const alerts = ['/payroll', 'gone/payroll'].map((subject) => ({ kind: 'noConsumers', subject }))
+    Object.assign(broker, { alerting: { list: async () => ({ alerts, count: 2 }) } })
+    const alertsOf = async (credentials: typeof ROOT): Promise<unknown[]> => {
+      const { admin } = await system.client(credentials)
+      const { body } = await admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
+        code: RequestCode.TERN_GET_ALERTS,
+      })
+      const list = JSON.parse(String(body))
+      return [list.alerts.length, list.count]
+    }
+    assert.deepEqual(await alertsOf(ROOT), [2, 2])
+    assert.deepEqual(await alertsOf({ accessKey: 'watcher', secretKey: 'watcher-secret' }), [0, 0])
   })
 
   it('refuse each request of a user without permissions', async (t) => {

@@ -65,7 +65,11 @@ export class RocketmqService implements Service {
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(tierHandlers(broker))
     gateway.add(trendHandlers(broker))
-    gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer)))
+    gateway.add(
+      alertHandlers({ access, broker, management, senders: gateway.senders }, (peer) =>
+        config.mayChange(peer),
+      ),
+    )
     if (cluster.roleChanges) gateway.add(roleHandlers(cluster.roleChanges, mayChange))
     if (cluster.memberChanges) gateway.add(memberHandlers(cluster.memberChanges, roleCheck(mayChange)))
     return gateway

@@ -115,3 +115,17 @@ export function readAlert(fields: JsonFields): Alert {
     end: fields.has('end') ? fields.word('end', ALERT_ENDS) : undefined,
   }
 }
+
+export function isAboutQueue(alert: Alert): alert is Alert & { readonly kind: AlertKind } {
+  return ['noConsumers', 'recoveredMessages', 'queueBacklog'].includes(alert.kind)
+}
+
+/** `shop/orders`, and `/orders` in the default virtual host. */
+export function subjectOfQueue({ queue, vhost }: { readonly queue: string; readonly vhost: string }): string {
+  return `${vhost === '/' ? '' : vhost.replace(/[%/]/g, encodeURIComponent)}/${queue}`
+}
+
+export function queueOfSubject(subject: string): [vhost: string, queue: string] {
+  const [vhost = '', ...name] = subject.split('/')
+  return [decodeURIComponent(vhost) || '/', name.join('/')]
+}

@@ -3,10 +3,10 @@ import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Peer } from '../../../base/peer.ts'
 import type { Alerting } from '../../../broker/alerts/alerting.ts'
-import type { Broker } from '../../../broker/broker.ts'
-import { encodeAlertList } from '../../../protocol/body/alerts.ts'
+import { type Alert, encodeAlertList, isAboutQueue, queueOfSubject } from '../../../protocol/body/alerts.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { Visit, type VisitParts } from '../hosts/visit.ts'
 
 /** Number of alerts that fit into a frame. */
 const LISTED_MAX = 10_000
@@ -17,7 +17,8 @@ export const alertRequests = {
 } satisfies Declarations
 
 /** TERN_GET_ALERTS and TERN_TEST_ALERT (docs/protocol/requests.md#administration). */
-export function alertHandlers(broker: Broker, mayChange: (peer: Peer) => boolean): HandlerFamily {
+export function alertHandlers(parts: VisitParts, mayChange: (peer: Peer) => boolean): HandlerFamily {
+  const { broker } = parts
   const alerting = (): Alerting => {
     if (broker.alerting) return broker.alerting
     throw new MqError('invalidParameter', 'this broker runs inside of a test, and has no alerts')
@@ -28,8 +29,14 @@ export function alertHandlers(broker: Broker, mayChange: (peer: Peer) => boolean
       const list = await alerting().list(countMax)
       const ended = (request.boolean('withEnded') && (await broker.trends?.endedAlerts())) || []
       const room = countMax - list.alerts.length
-      const alerts = [...ended.slice(Math.max(ended.length - room, 0)), ...list.alerts]
-      return { body: encodeAlertList({ ...list, alerts }) }
+      const visit = new Visit(parts, request)
+      const isSeen = (alert: Alert): boolean =>
+        !isAboutQueue(alert) || visit.seesPast(...queueOfSubject(alert.subject))
+      const open = list.alerts.filter(isSeen)
+      const alerts = [...ended.slice(Math.max(ended.length - room, 0)).filter(isSeen), ...open]
+      return {
+        body: encodeAlertList({ ...list, alerts, count: list.count - list.alerts.length + open.length }),
+      }
     },
     [RequestCode.TERN_TEST_ALERT]: async ({ peer }) => {
       if (!mayChange(peer))

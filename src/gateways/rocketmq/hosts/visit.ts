@@ -85,6 +85,13 @@ export class Visit implements Actor {
     return host !== undefined && this.#login !== undefined && new HostPermit(this.#login, host).sees(name)
   }
 
+  /** Like `sees`, for a name that may be gone with its virtual host. */
+  seesPast(vhost: string, name: string): boolean {
+    return this.broker.hosts.find(vhost)
+      ? this.sees(vhost, name)
+      : this.#login?.hasTag('administrator') === true
+  }
+
   requirePort(): void {
     requirePort(this.#parts, 'amqp', 5672)
   }
