@@ -8,15 +8,13 @@ import type { Lab } from '../lab.ts'
 import { Machines } from './catalogue/machines.ts'
 import { PORTS } from './catalogue/supervisor.ts'
 import { MixedLoad } from './mixed/mixed-load.ts'
+import { WITHOUT_RETRY } from './mixed/topic-streams.ts'
 import type { Machine, Network } from './network.ts'
 import { PATIENCE_MS } from './patience.ts'
 import type { Plan } from './scenario.ts'
 
 /** Official clients read their routes every 30 s, so a wrong route shows only after that time. */
 const ROUTES_MS = 35_000
-
-/** Sends that the client does not repeat itself. */
-const WITHOUT_RETRY = /^(java-oneway|go-async)/
 
 interface Scene {
   readonly machines: Machines
@@ -125,8 +123,11 @@ async function groupDown({ load, machines }: Scene): Promise<void> {
     const keyless = load.streams.filter(({ way }) => way !== 'key')
     const [sinceMs, counts] = [performance.now(), keyless.map(({ ackedCount }) => ackedCount + 1)]
     const check = (): void => {
-      for (const [at, stream] of keyless.entries())
-        assert.equal(stream.missingIn(counts[at] ?? 0, (counts[at] ?? 0) + 10), undefined)
+      for (const [at, stream] of keyless.entries()) {
+        const from = counts[at] ?? 0
+        assert.ok(stream.ackedCount >= from + 10, `${stream.name} fails: ${stream.failures.at(-1)?.text}`)
+        assert.equal(stream.missingIn(from, from + 10), undefined)
+      }
     }
     await eventually(check, { what: 'messages without a key', withinMs: PATIENCE_MS })
     const failures = keyless

@@ -18,6 +18,9 @@ const PRODUCER_COUNT = 6
 
 const REST_MS = 1500
 
+/** Sends that the client does not repeat itself. The manual tells programs to do that. */
+export const WITHOUT_RETRY = /^(java-oneway|go-async)/
+
 /** The consumers that handle one message of a queue at a time. */
 export const ORDERED_CONSUMERS = ['ternmq', 'java']
 
@@ -85,12 +88,17 @@ export class TopicStreams {
     const consumers = client === 'grpc' ? ['ternmq', 'grpc'] : ['ternmq', 'java', 'go']
     const stream = new Stream(`${client}-${way}-${key}`, way, consumers)
     this.all.push(stream)
-    this.#loops.add(REST_MS, () =>
-      stream.send((number) => {
-        const sequence = this.#attempts.push({ stream, number }) - 1
-        return send(`${stream.name} ${sequence} ${number}`, sequence)
-      }),
-    )
+    const attempt = (number: number): Promise<void> => {
+      const sequence = this.#attempts.push({ stream, number }) - 1
+      return send(`${stream.name} ${sequence} ${number}`, sequence)
+    }
+    // the streams of a producer share its turn of queues, so after a rest this one can get the same dead queue again
+    const triesMax = WITHOUT_RETRY.test(stream.name) ? QUEUE_COUNT + 1 : 1
+    this.#loops.add(REST_MS, async () => {
+      const { ackedCount } = stream
+      for (let tries = 0; tries < triesMax && stream.ackedCount === ackedCount; tries++)
+        await stream.send(attempt)
+    })
   }
 
   #received(consumer: string, sequence: number, queue?: string): void {
