@@ -90,6 +90,22 @@ async function consumed(test: TestStore): Promise<string[][]> {
   return [await bodies(0), await bodies(1)]
 }
 
+it('a replica that rebuilds its index does not wait for the intact rest of a lost record', async () => {
+  const { clock, source } = await filled(() => ({ body: 'x'.repeat(780), properties: { KEYS: 'k' } }))
+  await clock.advanceUntilSettled(source.store.close(), 10_000)
+  const { disk } = source.host
+  const file = disk.openSync(`/store/commitlog/${'0'.repeat(20)}`, 'write')
+  writeAll(file, Buffer.alloc(96), 4000)
+  file.closeSync()
+  const copy = replicaOn(disk, clock)
+  copy.store.mender.giveUp({ from: 0, end: 4096 })
+  copy.store.damage.save()
+  await clock.advanceUntilSettled(copy.store.close(), 10_000)
+  for (const name of disk.listSync('/store/index')) disk.unlinkSync(`/store/index/${name}`)
+  const { damage } = replicaOn(disk, clock).store
+  assert.deepEqual([damage.holdsMaster, damage.waiting.ranges], [false, []])
+})
+
 describe('a replica whose newest checksums are lost', () => {
   const flips: Record<string, Flip> = {
     length: { number: 5, at: 3, bit: 4 },

@@ -313,7 +313,8 @@ function* indexUpTo(parts: RecoveryParts, index: IndexService, end: number): Ste
   const redo = new Redispatch(parts)
   const rule = passAll(end, (gap) => {
     const { damage } = parts
-    if (gap.end <= indexedEnd || !damage.hasReplicas()) return
+    // the rest of a lost record can be in an intact block. A master would repair that, and start again without end
+    if (gap.end <= indexedEnd || !damage.hasReplicas() || damage.lost.overlaps(gap.from, gap.end)) return
     damage.add(gap)
     // only a needed repair indexes its records
     if (damage.waiting.overlaps(gap.from, gap.end)) damage.need()
