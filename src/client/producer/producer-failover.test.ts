@@ -64,6 +64,20 @@ describe('Producer with failing brokers', () => {
     }
   })
 
+  it('reports a lost connection although its retry is refused, because the message may be stored', async () => {
+    const cluster = await TestCluster.of('a')
+    cluster.topic('orders', 1)
+    const [producer, broker] = [await producerOf(cluster), cluster.broker('a')]
+    broker.intercept.set(SEND_MESSAGE_V2, () => {
+      if (broker.countOf(SEND_MESSAGE_V2) === 1) broker.dropConnections()
+      return { code: ResponseCode.SERVICE_NOT_AVAILABLE, remark: 'starting' }
+    })
+    await assert.rejects(cluster.result(producer.send({ topic: 'orders', body: 'x' })), {
+      code: 'connectionLost',
+      message: /The retry has failed too: .*starting/,
+    })
+  })
+
   it('fails with the last error after its retries', async () => {
     const cluster = await TestCluster.of('a', 'b')
     cluster.topic('orders', 4)

@@ -232,6 +232,8 @@ abstract class Operation<Value> implements GateEntry {
 export class SendOperation extends Operation<SendResult> implements ResponseListener {
   #attempts = 0
   #startedMs = 0
+  /** Of an attempt that the broker may have stored. */
+  #unanswered: ClientError | undefined
 
   responded(header: HeaderScan): void {
     const target = this.target as SendTarget
@@ -255,7 +257,20 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
   }
 
   failed(error: MqError): void {
-    this.#disconnected(clientErrorOf(error), false)
+    this.#unanswered = clientErrorOf(error)
+    this.#disconnected(this.#unanswered, false)
+  }
+
+  /** The refusal of a later attempt must not tell the program that the message is not stored. */
+  protected override fail(error: unknown): void {
+    const [first, last] = [this.#unanswered, clientErrorOf(error)]
+    if (!first || last.responseCode === undefined) super.fail(last)
+    else
+      super.fail(
+        new ClientError(first.code, `${first.message}. The retry has failed too: ${last.message}`, {
+          cause: last,
+        }),
+      )
   }
 
   protected write(connection: RemotingConnection): void {
