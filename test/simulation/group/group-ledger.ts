@@ -95,7 +95,9 @@ export class GroupLedger {
     if (sent.copies.size >= needed) return
     // a machine can lose a message after it has reported it
     const had = this.#lost.filter((replica) => has(replica, sent))
-    const diverged = this.#countsDiverged ? replicas.filter(({ image }) => !image.isStartOf(log)) : []
+    // each protocol can tell if that log is longer than the leader's
+    const isUnnoticed = ({ image }: Replica): boolean => !image.isStartOf(log) && image.end <= log.end
+    const diverged = this.#countsDiverged ? replicas.filter(isUnnoticed) : []
     const copies = new Set([...sent.copies, ...[...had, ...diverged].map(({ address }) => address)])
     assert(
       copies.size >= needed,

@@ -148,7 +148,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a slave of RocketMQ counts although another master has written its log',
     part: 'replication',
-    seed: 1261,
+    seed: 4,
     file: 'replication/master/rocketmq-slaves.js',
     find: 'reported > Math.max(this.#sentEnd, 1)',
     replace: 'false',
