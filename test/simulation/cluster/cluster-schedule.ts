@@ -432,7 +432,11 @@ export class ClusterSchedule {
     })
   }
 
-  #crash(how: 'kill' | 'lost' | 'torn'): void {
+  #crash(wanted: 'kill' | 'lost' | 'torn'): void {
+    // the master would cut off the only copy of the slave's damaged part (docs/limits.md)
+    const areBothDamaged =
+      this.#slave && [this.#broker, this.#slave].every((each) => this.#damage.intactFrom(each) > 0)
+    const how = areBothDamaged ? 'kill' : wanted
     this.#notes.trail.note(how)
     this.#log.info({ how, isSync: this.#isSync }, 'CRASH')
     if (how !== 'kill') {
