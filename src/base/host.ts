@@ -444,8 +444,11 @@ export interface Connection {
   resume(): void
   /** Sends the data written so far, then closes the connection. */
   end(): void
-  /** Closes the connection immediately. Unsent data is lost. */
-  destroy(): void
+  /**
+   * Closes the connection immediately. Unsent data is lost.
+   * @param resets whether the other side gets an error instead of an end, if the network can do that
+   */
+  destroy(resets?: boolean): void
 }
 
 /** The names in the verified certificate of the other side. Empty without one. */

@@ -55,7 +55,7 @@ export class WrappedConnection implements Connection {
     this.inner.end()
   }
 
-  destroy(): void {
-    this.inner.destroy()
+  destroy(resets?: boolean): void {
+    this.inner.destroy(resets)
   }
 }

@@ -150,6 +150,7 @@ export class ConnectionRouter implements Router {
 
   #drop(held: Held): void {
     this.#held.delete(held)
+    if (this.#parts.protocol.listener.resetsUnserved) held.connection.destroy(true)
     this.#pipes.closeSoon(held.connection)
   }
 }

@@ -66,6 +66,8 @@ export interface ListenerSpec {
   readonly isLazy?: boolean
   /** Longest time for which a connection waits for a gateway or a leader. Default: 4 s. */
   readonly waitMsMax?: number
+  /** Whether the connection is reset after that time, instead of closed. */
+  readonly resetsUnserved?: boolean
   /**
    * With `--shards` and `--replicas`, each later broker has this port at this distance from its main port (2 to 7).
    * Default: the brokers have consecutive ports. With `crossesGroups`, only those of the first shard have one.

@@ -101,6 +101,8 @@ export const kafka: Protocol<typeof settings> = {
     ],
     usual: { port: 9092, holders: 'another TernMQ or Kafka' },
     waitMsMax: 2000,
+    // after an orderly close during its login, kafkajs keeps its metadata, and returns to this broker without end
+    resetsUnserved: true,
     shown: { separator: ',', hint: 'bootstrap.servers', logField: 'kafkaServers' },
   },
   dialect: kafkaDialect,

@@ -149,10 +149,13 @@ export class RealConnection implements Connection {
     })
   }
 
-  destroy(): void {
+  destroy(resets = false): void {
+    const socket = this.#socket
     this.#isEnded = true
     this.#owesDrained = false
-    this.#socket.destroy()
+    // Node.js can reset only a plain socket that has not begun to close
+    if (resets && socket.writable && !isSecured(socket)) socket.resetAndDestroy()
+    else socket.destroy()
   }
 
   /** @returns whether to continue reading */

@@ -101,7 +101,8 @@ export class SniffedConnection implements Connection {
     else this.#socket.destroy()
   }
 
-  destroy(): void {
+  destroy(resets = false): void {
+    if (resets && !this.#isEnded) this.#plain.destroy(true)
     this.#isEnded = true
     if (this.#inner) this.#inner.destroy()
     else this.#socket.destroy()
