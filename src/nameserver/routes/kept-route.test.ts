@@ -152,6 +152,16 @@ describe('the route of a topic whose group has no leader', () => {
     assert.deepEqual(await trial.masters(), ['a2', 'b0'])
   })
 
+  it('has no master of a group that hangs, also for the own client, while another group works', async () => {
+    const trial = await trialOf({ a0: LED, a1: LED, b0: LED })
+    const masters = async () =>
+      (await trial.route(OWN)).brokerDatas.map(({ brokerAddrs }) => brokerAddrs.has(0))
+    await trial.pass(6, { b0: LED })
+    assert.deepEqual([await masters(), (await trial.route(OWN)).orderTopicConf], [[false, true], 'a:2;b:2'])
+    await trial.pass(6)
+    assert.deepEqual(await masters(), [true, true])
+  })
+
   it('keeps the queues of members of 0.12.0, which send no such heartbeats', async () => {
     const trial = await trialOf({ a0: { raftGroup: 'x' }, a1: { raftGroup: 'x' }, b0: { raftGroup: 'y' } })
     await trial.pass(20)

@@ -57,13 +57,14 @@ export function routeHandlers(port: RoutePort, direct: DirectRoutes): HandlerFam
   }
   const withKept = (request: Request, topic: string, route: TopicRouteData): TopicRouteData => {
     const kept = new KeptRoute(route, routes.keptQueuesOf(topic), routes.kept)
+    const nowMs = clock.monoMs()
     // the client of 0.12.0 would choose the queues of a group that is down for sends without a key
-    if (readsListedRoutes(request)) return request.boolean('acceptKeptQueues') ? kept.listed() : route
-    const shown = kept.withMasters(clock.monoMs())
+    if (readsListedRoutes(request)) return request.boolean('acceptKeptQueues') ? kept.listed(nowMs) : route
+    const shown = kept.withMasters(nowMs)
     // a consumer asks any master of the route for its group's members, and waits 20 s after a failure
     const isJavaConsumer = request.language === Language.JAVA && consumers.has(request.peer)
     const isDead = ({ brokerAddrs }: BrokerData): boolean => brokerAddrs.get(MASTER_ID) === NO_ADDRESS
-    return isJavaConsumer && shown.brokerDatas.some(isDead) ? kept.listed() : shown
+    return isJavaConsumer && shown.brokerDatas.some(isDead) ? kept.listed(nowMs) : shown
   }
   const respond = (request: Request): Response => {
     const topic = request.text('topic')
