@@ -62,6 +62,20 @@ describe('AlertBook', () => {
     assert.equal(new Checks().run('!.!!!', 'noMaster'), '   F ')
   })
 
+  it('keeps the finding of an open alert about a disk current, without another notice', () => {
+    const checks = new Checks()
+    checks.run('!!!!!', 'disk')
+    const state = { severity: 'warning', finding: 'Another topic holds it.', command: '' } as const
+    checks.book.take(
+      { kind: 'disk', subject: 'billing', state },
+      { afterMs: 0, ignored: new IgnoredAlerts('') },
+    )
+    assert.deepEqual(
+      checks.book.table.open.map(({ finding }) => finding),
+      [state.finding],
+    )
+  })
+
   it('notes when the problem was first seen, and when it ended', () => {
     const checks = new Checks()
     checks.run('.!!!!!...')

@@ -12,6 +12,9 @@ const URGENT_KINDS: readonly string[] = [
 ] satisfies AlertKind[]
 const URGENT_MS = 10_000
 
+/** Their findings have commands that delete messages, so they must not keep the names of former holders. */
+const DISK_KINDS: readonly string[] = ['disk', 'refusesMessages'] satisfies AlertKind[]
+
 /** A problem must be absent for this time before its alert ends, or for `afterMs` if that is less. */
 const SOLVED_MS = 60_000
 
@@ -61,7 +64,7 @@ export class AlertBook {
       return
     }
     this.#read.add(key)
-    if (isOpen && state !== 'fine') this.#changing.delete(key)
+    if (isOpen && state !== 'fine') this.#renew(key, state)
     else if (state === 'fine') {
       if (this.#lastedMs(key) >= Math.min(afterMs, SOLVED_MS)) this.#end(key, 'solved')
     } else if (state !== 'undecided') {
@@ -82,6 +85,14 @@ export class AlertBook {
       yield
     }
     this.#read.clear()
+  }
+
+  #renew(key: string, state: Finding | 'undecided'): void {
+    this.#changing.delete(key)
+    const number = this.#open.get(key) ?? 0
+    const alert = this.table.all.get(number)
+    if (alert && DISK_KINDS.includes(alert.kind) && state !== 'undecided' && state.finding !== alert.finding)
+      this.table.set(number, { ...alert, finding: state.finding })
   }
 
   #lastedMs(key: string): number {
