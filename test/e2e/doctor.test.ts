@@ -11,6 +11,7 @@ import { TestCli } from '../harness/test-cli.ts'
 import { testFolder } from '../harness/test-end.ts'
 import { TestSystem, type TestSystemOptions, untilTopic } from '../harness/test-system.ts'
 import { FastClock } from './fast-clock.ts'
+import { GUARDED, ROOT } from './guarded.ts'
 
 interface Finding {
   readonly isOk: boolean
@@ -87,6 +88,18 @@ describe("doctor's test message", () => {
     const cli = new TestCli(await TestSystem.start(t, { settings: { brokerPermission: '4' } }))
     const [row] = await findings(cli, /^test message/)
     assert.match(`${row?.finding}; ${row?.todo}`, /does not let clients send.*brokerPermission 6/)
+  })
+
+  it('comes with no advice about replicas for a user who may not see them [sweep]', async (t) => {
+    const { cli } = await RaftGroup.start(t, 3, { ...GUARDED, haSecret: 'the secret of the replicas' })
+    cli.credentials = ROOT
+    await cli.json('acl', 'create-user', 'nobody', '--password', 'of-nobody')
+    cli.credentials = { accessKey: 'nobody', secretKey: 'of-nobody' }
+    const rows = await findings(cli, /^(broker|slave) /, '--read-only')
+    assert.deepEqual(
+      rows.map(({ what }) => what.split(' ')[0]),
+      ['broker', 'broker', 'broker'],
+    )
   })
 
   it('is no failure for a user who may only look [sweep]', async (t) => {

@@ -16,6 +16,7 @@ import {
   type ReplicationGroup,
   replicationGroups,
 } from '../replication/replication-groups.ts'
+import { REFUSES } from '../replication/replication-report.ts'
 import { hostOf } from '../replication/slave-entries.ts'
 import { IF_SLOW, isUnanswered } from './address-checks.ts'
 import type { Report } from './report.ts'
@@ -28,10 +29,11 @@ export async function checkReplication(
   { all, clock }: { readonly all: readonly BrokerAddress[]; readonly clock: Clock },
   report: Report,
 ): Promise<void> {
-  for (const group of await replicationGroups(cluster, clock, [
-    ...all,
-    ...(await fencedMembers(cluster, all)),
-  ])) {
+  const groups = await replicationGroups(cluster, clock, [...all, ...(await fencedMembers(cluster, all))])
+  // another check reports refusals. The roles in such a group are only guessed
+  const isShown = ({ members }: ReplicationGroup): boolean =>
+    !members.every(({ problem }) => problem.startsWith(REFUSES))
+  for (const group of groups.filter(isShown)) {
     if (group.raft) {
       for (const { finding, todo, what } of raftFindings(group.raft)) report(what, finding, todo)
       continue

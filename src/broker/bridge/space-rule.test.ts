@@ -86,7 +86,7 @@ describe('a broker that deletes nothing for space', () => {
     await test.pass(1000)
     assert.match(
       test.broker.refusal ?? '',
-      /of that disk. An operator finds the largest holders with: ternmq doctor$/,
+      /of that disk. For operators, ternmq doctor lists the largest holders in its row about space$/,
     )
     assert.match(test.broker.holders.text, /topic orders/)
     assert.deepEqual(await test.fixture.bodies('orders'), sent)

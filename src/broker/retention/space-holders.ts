@@ -62,7 +62,7 @@ export class SpaceHolders implements HolderSurvey {
 
   get advice(): string {
     if (this.#parts.isOpenToAll() || this.#largest.length === 0) return this.text
-    return [this.#others, 'An operator finds the largest holders with: ternmq doctor']
+    return [this.#others, 'For operators, ternmq doctor lists the largest holders in its row about space']
       .filter(Boolean)
       .join('. ')
   }
