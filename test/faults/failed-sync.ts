@@ -120,7 +120,12 @@ async function isKilled(lab: Lab, isNoted: boolean): Promise<string> {
   const disk = new ThinDisk(lab)
   const options = {
     dir: join(disk.dir, 'store'),
-    settings: { ...smallFiles, flushIntervalCommitLog: String(FLUSH_INTERVAL_MS) },
+    // a file of 1 MiB or more gets its blocks ahead, so the device would have room for these messages
+    settings: {
+      ...smallFiles,
+      mappedFileSizeCommitLog: String(768 * 1024),
+      flushIntervalCommitLog: String(FLUSH_INTERVAL_MS),
+    },
   }
   const broker = await lab.broker(options)
   const client = await lab.client(broker)

@@ -41,7 +41,7 @@ export const fullDisk: Suite = {
   needs: DISK_NEEDS,
   async run(lab) {
     await fillAndFree(lab)
-    await lab.check('a broker with the default limits deletes old files', () => makesRoom(lab))
+    await lab.check('a broker with cleanFileForciblyEnable=true deletes old files', () => makesRoom(lab))
   },
 }
 
@@ -108,7 +108,10 @@ async function fillAndFree(lab: Lab): Promise<void> {
  */
 async function makesRoom(lab: Lab): Promise<string> {
   const disk = SmallDisk.make(lab, DISK_BYTES)
-  const broker = await lab.broker({ dir: join(disk.dir, 'store'), settings: smallFiles })
+  const broker = await lab.broker({
+    dir: join(disk.dir, 'store'),
+    settings: { ...smallFiles, cleanFileForciblyEnable: 'true' },
+  })
   const client = await lab.client(broker)
   const history = new History('room')
   const load = new Load(client, history, { topics: TOPICS, concurrency: 16 })

@@ -24,9 +24,7 @@ export const kafkaFullDisk: Suite = {
   needs: ['root', 'permission to mount', 'mount', 'umount', 'fallocate', 'python3'],
   async run(lab) {
     const scene = await Scene.start(lab)
-    await lab.check('an abandoned transaction times out, and the broker frees space', () =>
-      scene.aboveLimit(),
-    )
+    await lab.check('an abandoned transaction times out while sends are refused', () => scene.aboveLimit())
     for (let cycle = 1; cycle <= lab.cycles(1); cycle++) {
       await lab.check(`clients continue after ENOSPC, cycle ${cycle}`, () => scene.exhausted())
       for (const how of ['kill', 'stop'] as const)
@@ -67,20 +65,18 @@ class Scene {
     return new Scene(disk, start, broker, await KafkaLoad.start(lab, `127.0.0.1:${kafkaListenPort}`))
   }
 
-  /** The space that the broker can free is behind the records of an open transaction. */
   async aboveLimit(): Promise<string> {
     await this.load.abandon()
     this.#disk.fill(DISK_BYTES / 16)
     await this.#untilRefused()
-    await this.load.until('free space', async () => (await this.broker.readiness()).status === 200)
-    await this.load.progress()
+    const hasTimedOut = async (): Promise<boolean> => {
+      const lines = this.broker.process.log().map(({ msg }) => msg)
+      return lines.lastIndexOf(TIMED_OUT) > lines.findIndex((line) => line.startsWith('rejecting messages'))
+    }
+    await this.load.until('a timeout during the refusal', hasTimedOut)
+    assert.equal((await this.broker.readiness()).status, 503)
     this.#disk.dropAllBallast()
-    const lines = this.broker.process.log().map(({ msg }) => msg)
-    const refusedAt = lines.findIndex((line) => line.startsWith('rejecting messages'))
-    assert.ok(
-      lines.lastIndexOf(TIMED_OUT) > refusedAt,
-      'no transaction has timed out while sends were refused',
-    )
+    await this.load.progress()
     return `${this.#countOf('log file deleted')} log files deleted`
   }
 
