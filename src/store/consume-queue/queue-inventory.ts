@@ -29,7 +29,6 @@ export const INVENTORY_FILE = new StateFile<Buffer>('ternmq/queues', {
   about: 'existing queues and deleted topics',
   detectedBy: 'twin',
   repairedFrom: 'twin',
-  mayBeDeleted: true,
   backup: 'leftOut',
   removedBy: 'logReset',
   codec: { encode: (lines) => lines, decode: (content) => content },
