@@ -22,6 +22,7 @@ import { type DamagedDisk, damagedDisks } from '../test-kit/test-damage.ts'
 import { dump } from '../test-kit/test-history.ts'
 import type { ScenarioRun } from '../test-kit/test-scenario.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
+import { AbortFile } from './abort-file.ts'
 
 /** Disk operations of the whole start, and of a short run after it. */
 function opsOfStart({ image, run }: DamagedDisk): readonly { readonly site: string }[] {
@@ -206,6 +207,55 @@ describe('Checksums that are saved without a checkpoint', () => {
   })
 })
 
+/** Marks a stop that does not finish, and starts again with one more message, unless the process dies at this point. */
+async function marked(crash?: {
+  index: number
+  share: number
+}): Promise<{ disk: FaultyDisk; sent: string[] }> {
+  const clock = new VirtualClock(0)
+  const disk = new FaultyDisk({ clock, record: true })
+  const test = new TestStore(testHost(disk, clock))
+  const { store } = test
+  const sent: string[] = []
+  const send = async (body: string) => {
+    test.append({ topic: 'T', body }, ({ outcome }) => outcome === 'stored' && sent.push(body))
+    await clock.advance(1)
+  }
+  store.open()
+  await clock.advance(1100)
+  await send('first')
+  if (crash && crash.index >= disk.opCount) disk.crashAt(crash.index, crash.share)
+  try {
+    store.journalReserve.moveTo('/store/ternmq/moved')
+    await clock.advanceUntilSettled(
+      store.markSynced(async () => true),
+      10_000,
+    )
+    new AbortFile(disk, '/store', test.host).write('2', true)
+    await send('second')
+  } catch (error) {
+    if (!disk.hasCrashed) throw error
+  }
+  return { disk, sent }
+}
+
+describe('The mark of a stop', () => {
+  it('is found after a power loss at any point only with all confirmed messages', async () => {
+    let markedCount = 0
+    for (const point of crashPoints((await marked()).disk.ops)) {
+      const { disk, sent } = await marked(point)
+      for (const outcome of ['lost', `torn ${point.index}`] as const) {
+        const next = new TestStore(testHost(imageOf(disk, outcome)))
+        next.store.open()
+        if (!next.store.recovery?.wasSynced) continue
+        markedCount++
+        assert.deepEqual(await next.bodies('T'), sent)
+      }
+    }
+    assert.ok(markedCount > 0)
+  })
+})
+
 const packedSettings = testSettings({
   consumeQueueFileBytes: 10_000,
   index: { slotCount: 50, entryCount: 10_000 },
@@ -274,6 +324,7 @@ describe('The crash points', () => {
     }
     const disks = await damagedDisks()
     const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops, ...(await twinned()).ops]
+    more.push(...(await marked()).disk.ops)
     more.push(...(await packed()).ops.filter(({ site }) => !site.startsWith('store/segments/')))
     for (const { site } of [...disks.flatMap(opsOfStart), ...more, ...(await summed()).ops]) cut.add(site)
     // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts and
