@@ -31,7 +31,8 @@ export class ThinDisk {
     mkdirSync(back)
     mkdirSync(this.dir)
     run('mount', ['-t', 'tmpfs', '-o', `size=${ROOM_MIB}m`, 'tmpfs', back])
-    lab.cleanup.after(() => void run('umount', [back]))
+    // the kernel detaches the loop device a moment after its own unmount
+    lab.cleanup.after(() => void run('umount', ['--lazy', back]))
     const image = openSync(this.#image, 'w')
     ftruncateSync(image, DEVICE_BYTES)
     closeSync(image)

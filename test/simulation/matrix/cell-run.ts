@@ -70,14 +70,18 @@ export async function runCell(cell: Cell, log: Logger): Promise<void> {
       tierProblemOf(damaged) ??
       damageLeft(cell, damaged) ??
       differenceOf(machines.map(tablesOf)) ??
-      // entries in a bucket cannot be read at once, and all replicas share them
+      // entries and records in a bucket cannot be read at once, and all replicas share them
       (images.objects ? undefined : differenceOf(machines.map(queuesOf))) ??
       differenceOf(machines.map(engineStateOf)) ??
-      logDifferenceOf(machines),
+      logDifferenceOf(machines, images.objects ? Math.max(...machines.map(logStartOf)) : 0),
     COMPARE_MS,
   )
   await replicas.finish('the search by key', check.findByKey())
   checkKept(cell, damaged)
+}
+
+function logStartOf({ system }: ServerMachine): number {
+  return system?.broker?.store.log.minOffset ?? 0
 }
 
 function tierProblemOf({ system }: ServerMachine): string | undefined {

@@ -144,7 +144,7 @@ for (const shape of ['pair', 'group'] as const)
     it('drain a full disk, and then take messages again [sweep]', async () => {
       const site = await Site.begin(shape, MIB / 4, 16 * MIB)
       const count = await site.fillDisks(30_000)
-      assert.match((await site.serving()).queues.refusal ?? '', /rmq_sys_q.data .* consumed or purged/)
+      assert.match((await site.serving()).queues.refusal ?? '', /queue work .*\(ternmq queue purge work\)/)
       // a slave must get the acks: without dead letters, the master's log does not leave it behind
       await site.drain('work', shape === 'group' ? 'reject' : 'ack')
       assert.equal(await site.countOf('dead'), shape === 'group' ? count : 0)
