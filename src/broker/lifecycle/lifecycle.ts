@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { LongRequests } from '../../base/long-requests.ts'
@@ -103,6 +104,11 @@ export abstract class Lifecycle {
   /** Whether a commit would survive a kill. A full disk can have no space left for it. */
   get canStoreOffsets(): boolean {
     return this.metadata.hasRoom
+  }
+
+  /** @throws MqError notWritable unless `canStoreOffsets` */
+  requireOffsetRoom(): void {
+    if (!this.canStoreOffsets) throw new MqError('notWritable', `the offset is not stored: ${this.refusal}`)
   }
 
   /** @throws as `Metadata.add` */

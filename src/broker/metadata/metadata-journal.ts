@@ -133,12 +133,15 @@ export class MetadataJournal {
     return () => this.#urgentCount - this.#unsynced.length >= count
   }
 
-  /** Whether a further line can be written, even if another program takes each free block. */
-  get hasRoom(): boolean {
+  /**
+   * Whether a further line can be written, even if another program takes each free block.
+   * @param pendingBytes returns the size of the lines that this turn still adds
+   */
+  hasRoom(pendingBytes: () => number): boolean {
     const space = this.#space
     if (!space?.isOutOfSpace) return true
     const ownedBytes = Math.max(this.#ownedBytes - this.#end, space.journalReserve.sizeBytes)
-    return ownedBytes - this.#linesEnd >= COMMIT_BYTES
+    return ownedBytes - this.#linesEnd - pendingBytes() >= COMMIT_BYTES
   }
 
   /**

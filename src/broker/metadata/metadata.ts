@@ -53,6 +53,8 @@ interface JournaledTable extends FiledTable, DeletionListener {
    * whole table is written and copied, so it should be small. Set after loading.
    */
   onChange: (text: string) => void
+  /** An upper limit for the lines that the table adds at the end of this turn. */
+  readonly pendingBytes?: number
 }
 
 export interface MetadataTable extends JournaledTable, SmallTable {}
@@ -396,8 +398,11 @@ export class Metadata {
 
   /** See `MetadataJournal.hasRoom`. Without it, no offset may be confirmed. */
   get hasRoom(): boolean {
-    return this.#journal.hasRoom
+    return this.#journal.hasRoom(this.#pendingBytes)
   }
+
+  readonly #pendingBytes = (): number =>
+    this.#tables.reduce((sum, { pendingBytes = 0 }) => sum + pendingBytes, 0)
 
   /** See `MetadataJournal.ensureSynced`. */
   ensureSynced(): boolean {

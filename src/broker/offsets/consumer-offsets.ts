@@ -27,6 +27,9 @@ import { QueueActivity } from './queue-activity.ts'
 import { ResetCounts } from './reset-counts.ts'
 import { StateIndex } from './state-index.ts'
 
+/** Maximum size of a commit's line in the journal, without its names. */
+const LINE_NUMBERS_BYTES = 80
+
 const UNKNOWN = -1
 
 interface CommitListener {
@@ -231,6 +234,8 @@ export class ConsumerOffsets implements LargeMetadataTable {
   #last: GroupTopicState | undefined
   /** Queues with commits in this turn. */
   #committed = new Map<GroupTopicState, Set<number>>()
+  /** Of the lines for `#committed`. */
+  pendingBytes = 0
   /**
    * Pending resets by an admin, by `topic@group` and queue id. The next pull of the queue returns
    * the new offset (server-side reset).
@@ -489,6 +494,8 @@ export class ConsumerOffsets implements LargeMetadataTable {
     committed: (offsets, queueId) => {
       if (this.#committed.size === 0) this.#addWork(this.#noteCommits)
       const queues = this.#committed.get(offsets)
+      if (!queues?.has(queueId))
+        this.pendingBytes += offsets.topic.length + offsets.group.length + LINE_NUMBERS_BYTES
       if (queues) queues.add(queueId)
       else this.#committed.set(offsets, new Set([queueId]))
     },
@@ -498,6 +505,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   readonly #noteCommits = (): void => {
     const committed = this.#committed
     this.#committed = new Map()
+    this.pendingBytes = 0
     if (committed.size > 0) this.#renewVersion()
     const monoMs = this.#clock.monoMs()
     for (const [offsets, queueIds] of committed)

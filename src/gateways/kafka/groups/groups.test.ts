@@ -144,6 +144,24 @@ describe('groups of Kafka clients', () => {
     assert.equal(next.test.broker.offsets.find('group-0', 'orders')?.get(0), 2)
   })
 
+  it('get no more commits confirmed in one turn than the journal of a full disk can take', async (t) => {
+    const clock = new VirtualClock(TEST_START_MS)
+    const disk = new FaultyDisk({ clock, capacityBytes: 32 * 1024 * 1024 })
+    const { test } = await open(t, { host: testHost(disk, clock) })
+    test.topic('orders', 1)
+    await test.send({ topic: 'orders', body: 'a' })
+    await clock.advance(2000)
+    disk.isFilledExternally = true
+    await clock.advance(2000)
+    let count = 0
+    while (count < 5000 && test.broker.canStoreOffsets)
+      test.broker.offsets.of(`g${count++}`, 'orders').commit(0, 1)
+    assert.throws(() => test.broker.requireOffsetRoom(), /the offset is not stored/)
+    await clock.advance(10)
+    const next = await TestKafka.open(t, { host: testHost(disk.copy(), new VirtualClock(clock.nowMs())) })
+    assert.equal(next.test.broker.offsets.find(`g${count - 1}`, 'orders')?.get(0), 1)
+  })
+
   it('confirm only commits that survive a kill, while another program takes each free block', async (t) => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock, capacityBytes: 32 * 1024 * 1024 })

@@ -115,6 +115,7 @@ export function consumeProgressHandlers(broker: Broker, calls: ClientCalls, send
     [RequestCode.CLONE_GROUP_OFFSET]: inSteps(broker, function* (request) {
       const topic = request.optionalText('topic') || undefined
       const [source, target] = [request.text('srcGroup'), request.text('destGroup')]
+      broker.requireOffsetRoom()
       yield* progress.cloning(source, target, topic, request.boolean('offline'))
       return {}
     }),
@@ -134,6 +135,7 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
         broker.groups.forUse(wanted.group)
       reset.checkMovable(wanted.group)
       const table = await reset.plan(wanted)
+      broker.requireOffsetRoom()
       if (broker.settings.useServerSideResetOffset ?? true)
         await longRequests.run(request, reset.applying(wanted, table))
       else {
@@ -155,6 +157,7 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       return queuesResponse(broker, offsetChangesJson(changes))
     },
     [RequestCode.TERN_UNDO_OFFSET_CHANGE]: inSteps(broker, function* (request) {
+      broker.requireOffsetRoom()
       const change = yield* reset.undoing(request.integer('id'))
       const extFields = { group: change.group, topic: change.topic }
       return queuesResponse(broker, offsetChangesJson([change])).then((response) => ({

@@ -68,8 +68,7 @@ export function consumerOffsetHandlers(
       const group = header.requiredText('consumerGroup')
       const offset = header.requiredInteger('commitOffset')
       const queue = scannedQueue(header)
-      if (!header.isOneway && !broker.canStoreOffsets)
-        throw new MqError('notWritable', `the offset is not stored: ${broker.refusal}`)
+      if (!header.isOneway) broker.requireOffsetRoom()
       let done: Promise<void> | undefined
       if (lite.index.has(queue.topic)) lite.pulls.commit(group, queue, offset)
       else if (mappings.get(queue.topic)) {
