@@ -245,6 +245,7 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
       return
     }
     const error = refusalOf({ code, remark }, `broker ${target.brokerName}`)
+    if (error.code === 'connectionLost') this.#unanswered = error
     // the queue of a static topic has moved
     if (error.code === 'notLeader') this.awaitMaster(error)
     else if (this.isQueueGuessed && error.code === 'invalidParameter' && remark?.includes('queueId'))
@@ -264,7 +265,8 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
   /** The refusal of a later attempt must not tell the program that the message is not stored. */
   protected override fail(error: unknown): void {
     const [first, last] = [this.#unanswered, clientErrorOf(error)]
-    if (!first || last.responseCode === undefined) super.fail(last)
+    if (!first || last.code === 'connectionLost' || last.code === 'timeout' || last.code === 'closed')
+      super.fail(last)
     else
       super.fail(
         new ClientError(first.code, `${first.message}. The retry has failed too: ${last.message}`, {
