@@ -96,6 +96,12 @@ export class KeptGroups {
     return (master ?? led.sort((one, other) => (other.ledMs ?? 0) - (one.ledMs ?? 0))[0])?.address
   }
 
+  /** Whether several members of a group are registered and none has a leader, unless this NameServer may be at fault. */
+  hangs(name: string, nowMs: number): boolean {
+    const hasSeveral = this.#groups.has(name) && (this.#brokers.get(name)?.members.size ?? 0) > 1
+    return hasSeveral && !this.leadOf(name, nowMs) && !this.isOnlyNamesrv && !this.isIsolated(nowMs)
+  }
+
   downWithoutCatalogue(): string[] {
     return [...this.#groups].flatMap(([name, { catalogue }]) =>
       catalogue || this.#brokers.get(name) ? [] : name,

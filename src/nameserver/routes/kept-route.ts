@@ -38,27 +38,27 @@ export class KeptRoute {
   }
 
   /**
-   * The route with true addresses. If a group lacks its master, `orderTopicConf` lists the writable queues. While another
-   * group can take the messages, a silent master counts as absent: one-way sends to it would be lost.
+   * The route with true addresses. If a group lacks its master, `orderTopicConf` lists the writable queues.
+   * A master that hangs is left out, because one-way sends to it would be lost.
    */
   listed(nowMs: number): TopicRouteData {
-    const groups = this.#groups
-    const isSilent = (name: string): boolean => groups.all.has(name) && !groups.leadOf(name, nowMs)
-    const all = this.#queues.flatMap(({ brokerName, perm }) => (isWritable(perm) ? brokerName : []))
-    const led = all.filter((name) => this.#masters.get(name) !== undefined && !isSilent(name))
-    const lacks = (name: string): boolean =>
-      this.#masters.get(name) === undefined || (led.length > 0 && isSilent(name))
-    const writable = this.#queues.filter(
-      ({ brokerName, perm }) => isWritable(perm) && (!lacks(brokerName) || groups.all.has(brokerName)),
-    )
-    if (!writable.some(({ brokerName }) => lacks(brokerName))) return this.#route
-    const entries = writable.map(({ brokerName, writeQueueNums }) => `${brokerName}:${writeQueueNums}`)
-    const brokerDatas = this.#route.brokerDatas.map((broker) => ({
-      ...broker,
-      brokerAddrs: new Map(
-        [...broker.brokerAddrs].filter(([id]) => id !== MASTER_ID || !lacks(broker.brokerName)),
+    const hung = new Set(
+      this.#route.brokerDatas.flatMap(({ brokerName }) =>
+        this.#groups.hangs(brokerName, nowMs) ? brokerName : [],
       ),
-    }))
+    )
+    const lacks = ({ brokerName }: QueueData): boolean =>
+      hung.has(brokerName) || this.#masters.get(brokerName) === undefined
+    const writable = this.#queues.filter(
+      (queues) => isWritable(queues.perm) && (!lacks(queues) || this.#groups.all.has(queues.brokerName)),
+    )
+    if (!writable.some(lacks)) return this.#route
+    const entries = writable.map(({ brokerName, writeQueueNums }) => `${brokerName}:${writeQueueNums}`)
+    const brokerDatas = this.#route.brokerDatas.map((broker) =>
+      hung.has(broker.brokerName)
+        ? { ...broker, brokerAddrs: new Map([...broker.brokerAddrs].filter(([id]) => id !== MASTER_ID)) }
+        : broker,
+    )
     return { ...this.#route, brokerDatas, orderTopicConf: entries.join(';') }
   }
 
