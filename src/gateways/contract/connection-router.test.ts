@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
+import { SimulatedConnection } from '../../base/host/simulated/simulated-connection.ts'
 import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Connection } from '../../base/host.ts'
@@ -63,7 +64,11 @@ class Fixture {
       warn: nothing,
       error: (_: object, text: string) => void this.errors.push(text),
     }
-    const protocol = { name: 'test', title: 'Test', listener: { what: 'a test', portSetting: 'testPort' } }
+    const protocol = {
+      name: 'test',
+      title: 'Test',
+      listener: { what: 'a test', portSetting: 'testPort', resetsUnserved: true },
+    }
     const slot = new GatewaySlot({ awaitsCommits: true, log, title: protocol.title, load: () => this.load() })
     this.slot = slot
     this.member = new ConnectionRouter({
@@ -133,6 +138,14 @@ describe('ConnectionRouter', () => {
     test.slot.abort()
     await test.pass()
     assert.equal(client.isClosed, true)
+  })
+
+  it('resets a connection that it cannot serve, if its protocol asks for that', async (t) => {
+    const destroy = t.mock.method(SimulatedConnection.prototype as Connection, 'destroy')
+    const test = new Fixture()
+    test.waitsForLeader = false
+    await test.client()
+    assert.deepEqual(destroy.mock.calls[0]?.arguments, [true])
   })
 
   it('holds a limited number of connections for a limited time', async () => {

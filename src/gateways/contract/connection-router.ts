@@ -38,7 +38,7 @@ export class ConnectionRouter implements Router {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#pipes = new Pipes(parts)
+    this.#pipes = new Pipes({ ...parts, resets: parts.protocol.listener.resetsUnserved })
     this.#leader = parts.group ? undefined : 'self'
   }
 
@@ -150,7 +150,6 @@ export class ConnectionRouter implements Router {
 
   #drop(held: Held): void {
     this.#held.delete(held)
-    if (this.#parts.protocol.listener.resetsUnserved) held.connection.destroy(true)
     this.#pipes.closeSoon(held.connection)
   }
 }

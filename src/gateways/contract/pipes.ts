@@ -17,6 +17,8 @@ export interface PipeParts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly turn: Turn
   readonly budget: ConnectionBudget
+  /** Whether `closeSoon` resets a connection. Default: false. */
+  readonly resets?: boolean | undefined
 }
 
 /** The clients that another broker serves: the leader of this group, or that of another. `To` describes it. */
@@ -24,16 +26,16 @@ export class Pipes<To> {
   readonly log: SparseLog
   readonly #open = new Map<Pipe, To>()
   readonly open: ReadonlyMap<Pipe, To> = this.#open
-  readonly #parts: PeerParts & Pick<PipeParts, 'budget'>
+  readonly #parts: PeerParts & Pick<PipeParts, 'budget' | 'resets'>
   /** These wait for their turn to be closed. */
   readonly #closing = new Set<Pipe | Connection>()
   readonly #slices: WorkSlices
   isClosed = false
 
-  constructor({ budget, host: { clock, log }, turn }: PipeParts) {
+  constructor({ budget, host: { clock, log }, resets, turn }: PipeParts) {
     this.log = new SparseLog(log, clock)
     this.#slices = new WorkSlices(clock, CLOSES_PER_TURN)
-    this.#parts = { clock, turn, log: this.log, pool: budget.pool, limits: PEER_LIMITS, budget }
+    this.#parts = { clock, turn, log: this.log, pool: budget.pool, limits: PEER_LIMITS, budget, resets }
   }
 
   /** Counts a client in the budget, or else closes it. `add` or `closeSoon` must follow. */
@@ -81,7 +83,7 @@ export class Pipes<To> {
       if (item instanceof Pipe) item.end()
       else {
         this.#parts.budget.release(item.remote.host)
-        item.destroy()
+        item.destroy(this.#parts.resets)
       }
       this.#closing.delete(item)
     }

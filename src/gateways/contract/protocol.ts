@@ -66,7 +66,7 @@ export interface ListenerSpec {
   readonly isLazy?: boolean
   /** Longest time for which a connection waits for a gateway or a leader. Default: 4 s. */
   readonly waitMsMax?: number
-  /** Whether the connection is reset after that time, instead of closed. */
+  /** Whether a connection that gets neither is reset, instead of closed. */
   readonly resetsUnserved?: boolean
   /**
    * With `--shards` and `--replicas`, each later broker has this port at this distance from its main port (2 to 7).
