@@ -92,7 +92,7 @@ export class AlertBook {
     const number = this.#open.get(key) ?? 0
     const alert = this.table.all.get(number)
     if (alert && DISK_KINDS.includes(alert.kind) && state !== 'undecided' && state.finding !== alert.finding)
-      this.table.set(number, { ...alert, finding: state.finding })
+      this.table.set(number, { ...alert, ...state })
   }
 
   #lastedMs(key: string): number {

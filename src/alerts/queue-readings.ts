@@ -4,13 +4,18 @@ import { sessionProblems } from '../admin/reports/session-problems.ts'
 import type { Broker } from '../broker/broker.ts'
 import { figuresOf, LARGEST_MAX } from '../broker/reports/queue-census.ts'
 import { sessionsReport } from '../broker/reports/session-census.ts'
-import { type AlertKind, isAboutQueue, queueOfSubject, subjectOfQueue } from '../protocol/body/alerts.ts'
+import {
+  type AlertKind,
+  isAboutQueue,
+  QUEUE_PROBLEM_KINDS,
+  queueOfSubject,
+  subjectOfQueue,
+} from '../protocol/body/alerts.ts'
 import type { QueueFigures, QueueReport } from '../protocol/body/host-reports.ts'
 import type { Reading } from './alert-book.ts'
 import { ratioOf, stateBelow } from './group-readings.ts'
 
 const ENGINE_KINDS = ['queuesDown', 'blockedPublishers', 'lostMessages'] as const
-const QUEUE_KINDS = ['noConsumers', 'recoveredMessages'] as const
 
 /** The readings of the sessions, of the queues with an open alert, and of the largest other ones. */
 export function* queueReadings(
@@ -33,7 +38,7 @@ export function* queueReadings(
     const queue = broker.queues.find(...queueOfSubject(subject))
     if (!queue) continue
     const figures = figuresOf(broker, queue)
-    yield readingsOf(QUEUE_KINDS, subject, problemsOfQueue(brokerName, figures))
+    yield readingsOf(QUEUE_PROBLEM_KINDS, subject, problemsOfQueue(brokerName, figures))
     yield [{ kind: 'queueBacklog', subject, state: backlogState(figures, backlogLimit) }]
   }
 }

@@ -49,7 +49,7 @@ const ALERT_ENDS = ['solved', 'gone', 'ignored'] as const
 
 export type AlertEnd = (typeof ALERT_ENDS)[number]
 
-/** One occurrence of a problem. Its figures are those of the moment at which it was raised. */
+/** One occurrence of a problem. Its figures are those of the moment at which it was raised, except for a full disk. */
 export type Alert = {
   /** An `AlertKind`, or a kind of a later version. */
   readonly kind: string
@@ -116,8 +116,10 @@ export function readAlert(fields: JsonFields): Alert {
   }
 }
 
+export const QUEUE_PROBLEM_KINDS = ['noConsumers', 'recoveredMessages'] as const satisfies AlertKind[]
+
 export function isAboutQueue(alert: Alert): alert is Alert & { readonly kind: AlertKind } {
-  return ['noConsumers', 'recoveredMessages', 'queueBacklog'].includes(alert.kind)
+  return [...QUEUE_PROBLEM_KINDS, 'queueBacklog'].includes(alert.kind)
 }
 
 /** `shop/orders`, and `/orders` in the default virtual host. */
