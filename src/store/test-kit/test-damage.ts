@@ -26,8 +26,7 @@ export async function damagedDisks(): Promise<DamagedDisk[]> {
     await damaged('missing queues', midst(plainOps), (image) => remove(image, '/store/consumequeue')),
     await damaged('missing positions', midst(plainOps), removePositions),
     await damaged('a missing inventory', midst(plainOps), (image) => {
-      remove(image, '/store/ternmq/queues')
-      remove(image, '/store/ternmq/queues.bak')
+      for (const ending of ['', '.bak', '.twin']) remove(image, `/store/ternmq/queues${ending}`)
     }),
     await damaged('a full disk', midst(plainOps), (image) => {
       const { totalBytes, freeBytes } = image.space('/store')

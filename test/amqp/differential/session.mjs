@@ -163,7 +163,7 @@ export class Session {
   async endTx(lane, { end }) {
     if (!lane.settled) return
     // TernMQ applies a commit in the order of its parts. In RabbitMQ, its acks can overtake its requeues and free the prefetch
-    if (lane.commitRequeues && lane.settled.length > 1) await this.cancel(lane)
+    if (end === 'commit' && lane.commitRequeues && lane.settled.length > 1) await this.cancel(lane)
     lane.commitRequeues = false
     if (end === 'rollback') lane.held = [...lane.held, ...lane.settled].sort((a, b) => a - b)
     lane.settled = []
