@@ -200,7 +200,8 @@ export class AmqpLoad implements QueueLoad {
     const connection = await connect(server, { timeout: 5000, noDelay: true })
     const closed = new Promise((resolve) => connection.on('error', this.#lost).on('close', resolve))
     try {
-      await session(connection)
+      // amqplib can leave a call without a result when its connection is lost
+      await Promise.race([session(connection), closed.then(() => assert.fail('the connection is closed'))])
     } finally {
       // `close` does not return if the connection is lost meanwhile
       connection.close().catch(this.#lost)

@@ -1,5 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { TestEnd } from '../../harness/test-end.ts'
+import { within } from '../../harness/within.ts'
+import { PATIENCE_MS } from './patience.ts'
 
 /** Repeats steps in the background. */
 export class Loops {
@@ -29,7 +31,7 @@ export class Loops {
    */
   async stop(): Promise<void> {
     this.#isStopped = true
-    await Promise.all(this.#running)
+    await within(PATIENCE_MS, Promise.all(this.#running), () => 'the last steps of the clients')
     if (this.#errors.length > 0) throw this.#errors[0]
   }
 }
