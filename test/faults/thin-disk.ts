@@ -31,7 +31,7 @@ export class ThinDisk {
     mkdirSync(back)
     mkdirSync(this.dir)
     run('mount', ['-t', 'tmpfs', '-o', `size=${ROOM_MIB}m`, 'tmpfs', back])
-    // the kernel detaches the loop device a moment after its own unmount
+    // a mount namespace of another test can keep the loop device attached
     lab.cleanup.after(() => void run('umount', ['--lazy', back]))
     const image = openSync(this.#image, 'w')
     ftruncateSync(image, DEVICE_BYTES)
