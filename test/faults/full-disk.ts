@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '#ternmq/client/index.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import type { BrokerProcess } from '../harness/broker-process.ts'
+import { eventually } from '../harness/eventually.ts'
 import { Auditor, assertNothingLost, assertSound } from './audit.ts'
 import { smallFiles } from './fault-store.ts'
 import { History } from './history.ts'
@@ -60,9 +61,14 @@ async function fillAndFree(lab: Lab): Promise<void> {
     await lab.check(
       `with a full disk, sends are refused, reads and commits work, cycle ${cycle}`,
       async () => {
-        const refusal = await untilFull(load)
-        const { status, reason } = await broker.readiness()
-        if (status !== 503) throw new Error(`/readyz returned ${status}, expected 503`)
+        // the first refusals can end by themselves, when the broker has sorted its log
+        const isRefusing = async (): Promise<{ refusal: string; reason: unknown }> => {
+          const refusal = await untilFull(load)
+          const { status, reason } = await broker.readiness()
+          if (status !== 503) throw new Error(`/readyz returned ${status}, expected 503`)
+          return { refusal, reason }
+        }
+        const { reason, refusal } = await eventually(isRefusing, { withinMs: FULL_MS_MAX })
         const report = await auditor.check(client, TOPICS, true)
         assertSound(report)
         assertNothingLost(report)
