@@ -22,6 +22,7 @@ export class IsolatedNamesrv {
   /** For each connection with a request: whether it belongs to a broker, a tool or TernMQ's client. */
   readonly #stays = new WeakMap<RemotingConnection, boolean>()
   #timer: Timer | undefined
+  #isStopped = false
 
   constructor(clock: Clock, isIsolated: () => boolean, connections: () => Iterable<RemotingConnection>) {
     this.#clock = clock
@@ -37,10 +38,11 @@ export class IsolatedNamesrv {
         header.code !== RequestCode.GET_ROUTEINFO_BY_TOPIC || readsListedRoutes(header),
       )
     // a NameServer becomes isolated only after heartbeats, and may get none then
-    if (header.code === RequestCode.BROKER_HEARTBEAT && !this.#timer) this.#check()
+    if (header.code === RequestCode.BROKER_HEARTBEAT && !this.#timer && !this.#isStopped) this.#check()
   }
 
   stop(): void {
+    this.#isStopped = true
     this.#timer?.cancel()
   }
 

@@ -93,8 +93,8 @@ export class NamesrvGateway {
   }
 
   async close(): Promise<void> {
-    await this.#server.close()
     this.#isolated.stop()
+    await this.#server.close()
     await this.nameServer.stop()
   }
 }
