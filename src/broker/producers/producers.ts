@@ -178,6 +178,11 @@ export class Producers implements BrokerFeature {
     return this.#queues.find(queue)?.ledger.aborted.has(producerId, queueOffset) ?? false
   }
 
+  /** See `Keeper.isDecided`. */
+  isDecided(queue: ConsumeQueue, end: number): boolean {
+    return end <= this.stableEnd(queue)
+  }
+
   /** See `Keeper.fateOf`. Markers and aborted records are dropped. */
   fateOf(queue: ConsumeQueue, { at, buffer, queueOffset }: RecordScan): 'kept' | 'dropped' | 'undecided' {
     if (queueOffset < queue.decidedEnd) return 'kept'

@@ -144,7 +144,7 @@ export class TopicKeeper implements Keeper {
   }
 
   isDecided(queue: ConsumeQueue, end: number): boolean {
-    return end <= this.#parts.producers.stableEnd(queue)
+    return this.#parts.producers.isDecided(queue, end)
   }
 
   async saveStateBefore(end: number): Promise<boolean> {

@@ -14,7 +14,7 @@ import { relayHandlers } from './clients/relay-requests.ts'
 import { deviceHandlers } from './devices/device-requests.ts'
 import { Sources } from './guard/sources.ts'
 import { hostHandlers } from './hosts/host-requests.ts'
-import { holdersSeenBy } from './hosts/visit.ts'
+import { holdersSeenBy, Visit } from './hosts/visit.ts'
 import { MemberPort } from './member/member-port.ts'
 import { memberHandlers } from './member/member-requests.ts'
 import { RocketmqGateway } from './rocketmq-gateway.ts'
@@ -65,11 +65,9 @@ export class RocketmqService implements Service {
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(tierHandlers(broker))
     gateway.add(trendHandlers(broker))
-    gateway.add(
-      alertHandlers({ access, broker, management, senders: gateway.senders }, (peer) =>
-        config.mayChange(peer),
-      ),
-    )
+    const visitOf = (request: Request): Visit =>
+      new Visit({ access, broker, management, senders: gateway.senders }, request)
+    gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer), visitOf))
     if (cluster.roleChanges) gateway.add(roleHandlers(cluster.roleChanges, mayChange))
     if (cluster.memberChanges) gateway.add(memberHandlers(cluster.memberChanges, roleCheck(mayChange)))
     return gateway

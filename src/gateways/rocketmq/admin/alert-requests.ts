@@ -3,10 +3,10 @@ import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Peer } from '../../../base/peer.ts'
 import type { Alerting } from '../../../broker/alerts/alerting.ts'
+import type { Broker } from '../../../broker/broker.ts'
 import { type Alert, encodeAlertList, isAboutQueue, queueOfSubject } from '../../../protocol/body/alerts.ts'
-import type { HandlerFamily } from '../../../protocol/frame/request.ts'
+import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import { Visit, type VisitParts } from '../hosts/visit.ts'
 
 /** Number of alerts that fit into a frame. */
 const LISTED_MAX = 10_000
@@ -17,8 +17,11 @@ export const alertRequests = {
 } satisfies Declarations
 
 /** TERN_GET_ALERTS and TERN_TEST_ALERT (docs/protocol/requests.md#administration). */
-export function alertHandlers(parts: VisitParts, mayChange: (peer: Peer) => boolean): HandlerFamily {
-  const { broker } = parts
+export function alertHandlers(
+  broker: Broker,
+  mayChange: (peer: Peer) => boolean,
+  visitOf: (request: Request) => { seesPast(vhost: string, queue: string): boolean },
+): HandlerFamily {
   const alerting = (): Alerting => {
     if (broker.alerting) return broker.alerting
     throw new MqError('invalidParameter', 'this broker runs inside of a test, and has no alerts')
@@ -29,7 +32,7 @@ export function alertHandlers(parts: VisitParts, mayChange: (peer: Peer) => bool
       const list = await alerting().list(countMax)
       const ended = (request.boolean('withEnded') && (await broker.trends?.endedAlerts())) || []
       const room = countMax - list.alerts.length
-      const visit = new Visit(parts, request)
+      const visit = visitOf(request)
       const isSeen = (alert: Alert): boolean =>
         !isAboutQueue(alert) || visit.seesPast(...queueOfSubject(alert.subject))
       const open = list.alerts.filter(isSeen)
