@@ -108,7 +108,7 @@ export abstract class Lifecycle {
 
   /** @throws MqError notWritable unless `canStoreOffsets` */
   requireOffsetRoom(): void {
-    if (!this.canStoreOffsets) throw new MqError('notWritable', `the offset is not stored: ${this.refusal}`)
+    if (!this.canStoreOffsets) throw new MqError('notWritable', `offsets cannot be stored: ${this.refusal}`)
   }
 
   /** @throws as `Metadata.add` */

@@ -141,7 +141,8 @@ export class MetadataJournal {
     const space = this.#space
     if (!space?.isOutOfSpace) return true
     const ownedBytes = Math.max(this.#ownedBytes - this.#end, space.journalReserve.sizeBytes)
-    return ownedBytes - this.#linesEnd - pendingBytes() >= COMMIT_BYTES
+    const unwrittenBytes = this.#earlier.reduce((sum, { length }) => sum + length, this.#linesEnd)
+    return !this.#hasGap && ownedBytes - unwrittenBytes - pendingBytes() >= COMMIT_BYTES
   }
 
   /**

@@ -136,6 +136,8 @@ describe('groups of Kafka clients', () => {
     disk.isFilledExternally = true
     for (let count = 0; count < 300; count++) await set(1, 4 + (count % 2))
     await set(3000, 2)
+    await clock.advance(1000)
+    assert.equal(broker.canStoreOffsets, false)
     disk.isFilledExternally = false
     const { freeBytes, totalBytes } = disk.space('/')
     disk.capacityBytes = totalBytes - freeBytes + 900 * 1024
@@ -156,7 +158,7 @@ describe('groups of Kafka clients', () => {
     let count = 0
     while (count < 5000 && test.broker.canStoreOffsets)
       test.broker.offsets.of(`g${count++}`, 'orders').commit(0, 1)
-    assert.throws(() => test.broker.requireOffsetRoom(), /the offset is not stored/)
+    assert.throws(() => test.broker.requireOffsetRoom(), /offsets cannot be stored/)
     await clock.advance(10)
     const next = await TestKafka.open(t, { host: testHost(disk.copy(), new VirtualClock(clock.nowMs())) })
     assert.equal(next.test.broker.offsets.find(`g${count - 1}`, 'orders')?.get(0), 1)

@@ -117,6 +117,8 @@ export function consumeProgressHandlers(broker: Broker, calls: ClientCalls, send
       const [source, target] = [request.text('srcGroup'), request.text('destGroup')]
       broker.requireOffsetRoom()
       yield* progress.cloning(source, target, topic, request.boolean('offline'))
+      // many queues can use up the room
+      broker.requireOffsetRoom()
       return {}
     }),
     [RequestCode.GET_ALL_CONSUMER_OFFSET]: async () => ({ body: await allOffsets.body() }),
@@ -142,6 +144,7 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
         await longRequests.run(request, pushingReset(broker, calls, wanted, table))
         await longRequests.run(request, reset.noting(wanted, table))
       }
+      broker.requireOffsetRoom()
       return queuesResponse(broker, offsetTableJson(table))
     },
     [RequestCode.TERN_PREVIEW_OFFSET_RESET]: async (request) => {
@@ -159,6 +162,7 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
     [RequestCode.TERN_UNDO_OFFSET_CHANGE]: inSteps(broker, function* (request) {
       broker.requireOffsetRoom()
       const change = yield* reset.undoing(request.integer('id'))
+      broker.requireOffsetRoom()
       const extFields = { group: change.group, topic: change.topic }
       return queuesResponse(broker, offsetChangesJson([change])).then((response) => ({
         ...response,
