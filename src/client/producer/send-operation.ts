@@ -265,8 +265,7 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
   /** The refusal of a later attempt must not tell the program that the message is not stored. */
   protected override fail(error: unknown): void {
     const [first, last] = [this.#unanswered, clientErrorOf(error)]
-    if (!first || last.code === 'connectionLost' || last.code === 'timeout' || last.code === 'closed')
-      super.fail(last)
+    if (!first || last.code === 'connectionLost' || last.code === 'timeout') super.fail(last)
     else
       super.fail(
         new ClientError(first.code, `${first.message}. The retry has failed too: ${last.message}`, {

@@ -162,6 +162,18 @@ describe('the route of a topic whose group has no leader', () => {
     assert.deepEqual(await masters(), [true, true])
   })
 
+  it('keeps a silent master for the own client if it is the last member, or this is the only NameServer', async () => {
+    const only = { ...LED, hasOneNamesrv: 'true' }
+    for (const [silent, state] of [
+      [{ a0: LED }, LED],
+      [{ a0: only, a1: only }, only],
+    ] as const) {
+      const trial = await trialOf({ ...silent, b0: state })
+      await trial.pass(6, { b0: state })
+      assert.ok((await trial.route(OWN)).brokerDatas.every(({ brokerAddrs }) => brokerAddrs.has(0)))
+    }
+  })
+
   it('keeps the queues of members of 0.12.0, which send no such heartbeats', async () => {
     const trial = await trialOf({ a0: { raftGroup: 'x' }, a1: { raftGroup: 'x' }, b0: { raftGroup: 'y' } })
     await trial.pass(20)
