@@ -31,8 +31,8 @@ export async function checkReplication(
 ): Promise<void> {
   const groups = await replicationGroups(cluster, clock, [...all, ...(await fencedMembers(cluster, all))])
   // another check reports refusals. The roles in such a group are only guessed
-  const isShown = ({ members }: ReplicationGroup): boolean =>
-    !members.every(({ problem }) => problem.startsWith(REFUSES))
+  const isShown = ({ members, raft }: ReplicationGroup): boolean =>
+    raft !== undefined || !members.every(({ problem }) => problem.startsWith(REFUSES))
   for (const group of groups.filter(isShown)) {
     if (group.raft) {
       for (const { finding, todo, what } of raftFindings(group.raft)) report(what, finding, todo)
