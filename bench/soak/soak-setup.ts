@@ -1,4 +1,4 @@
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { type Client, connect, type Host } from '#ternmq/client/index.ts'
@@ -10,6 +10,7 @@ import { MeasuredServer } from '../peer/measured-server.ts'
 import type { ServerPlan } from '../peer/server-plan.ts'
 import type { ServerCommand } from '../peer/server-processes.ts'
 import { ternmqGroupPlan, ternmqPlan } from '../peer/ternmq.ts'
+import { diskBytes } from './disk-bytes.ts'
 import { MemoryProbe, SAMPLE_MS_MAX } from './memory-probe.ts'
 import type { MemorySample } from './memory-sample.ts'
 import { SoakCycle } from './soak-cycle.ts'
@@ -142,7 +143,7 @@ export class SoakSetup {
     const probe = new MemoryProbe(join(processes.dir, name))
     const sample = await probe.sample(processes.pids(name)[0], { snapshot, check: () => processes.check() })
     const store = join(processes.dir, name === 'ternmq' ? 'store' : name)
-    return existsSync(store) ? { ...sample, storeBytes: bytesIn(store) } : sample
+    return existsSync(store) ? { ...sample, storeBytes: diskBytes(store, ['commitlog', 'reserve']) } : sample
   }
 }
 
@@ -179,17 +180,4 @@ function httpPortOf({ argv, port }: ServerCommand): number {
   if (at >= 0) return Number(argv[at + 1])
   const settings = readFileSync(argv[argv.indexOf('-c') + 1] ?? '', 'utf8')
   return Number(/^httpPort=(\d+)/m.exec(settings)?.[1] ?? port)
-}
-
-/** Disk space of a folder, without the log and the space that is reserved for a full disk. */
-function bytesIn(path: string): number {
-  const stat = statSync(path, { throwIfNoEntry: false })
-  if (!stat?.isDirectory()) return (stat?.blocks ?? 0) * 512
-  let names: string[] = []
-  try {
-    names = readdirSync(path).filter((name) => name !== 'commitlog' && name !== 'reserve')
-  } catch {
-    // the broker has deleted the folder meanwhile
-  }
-  return names.reduce((sum, name) => sum + bytesIn(join(path, name)), stat.blocks * 512)
 }

@@ -1,0 +1,56 @@
+import { connect, type Socket } from 'node:net'
+
+/** The broker has refused a request or closed the connection. The message has its words. */
+export class Refusal extends Error {}
+
+/** A loopback connection on which a load writes many frames at once, and waits only when it must. */
+export abstract class RawSocket {
+  /** The first refusal. All later waits fail with it. */
+  refusal: string | undefined
+  readonly socket: Socket
+  readonly #waiting = new Set<() => void>()
+
+  constructor(port: number) {
+    this.socket = connect({ host: '127.0.0.1', port, noDelay: true })
+    this.socket.on('data', (chunk: Buffer) => {
+      this.read(chunk)
+      this.#changed()
+    })
+    this.socket.on('drain', () => this.#changed())
+    this.socket.on('error', (error) => this.refuse(`the connection has failed: ${error.message}`))
+    this.socket.on('close', () => this.refuse('the connection is closed'))
+  }
+
+  write(...frames: Buffer[]): void {
+    this.socket.write(frames.length === 1 && frames[0] ? frames[0] : Buffer.concat(frames))
+  }
+
+  /** @throws Refusal */
+  until(isDone: () => boolean): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        if (this.refusal !== undefined) reject(new Refusal(this.refusal))
+        else if (isDone()) resolve()
+        else return
+        this.#waiting.delete(check)
+      }
+      this.#waiting.add(check)
+      check()
+    })
+  }
+
+  close(): void {
+    this.socket.destroy()
+  }
+
+  protected refuse(text: string): void {
+    this.refusal ??= text
+    this.#changed()
+  }
+
+  protected abstract read(chunk: Buffer): void
+
+  #changed(): void {
+    for (const check of this.#waiting) check()
+  }
+}
