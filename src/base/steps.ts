@@ -20,7 +20,7 @@ export function runToEnd<Result>(steps: Generator<unknown, Result, void>): Resul
 }
 
 /** Items of a list that are one step, if each takes some microseconds. */
-const ITEMS_PER_STEP = 16
+export const ITEMS_PER_STEP = 16
 
 /** Visits each item. A short list needs no step. */
 export function* forEachInSteps<Item>(items: Iterable<Item>, visit: (item: Item) => void): Steps {
@@ -91,4 +91,45 @@ export class StepRunner {
     this.#isStopped = true
     this.#running?.return(undefined)
   }
+}
+
+/** A slice of a job has at most so many steps, also if the clock stands still. */
+const JOB_STEPS_PER_SLICE = 256
+
+/** Runs any number of jobs side by side, in slices. Each begins at once, and most end there. */
+export class StepJobs {
+  readonly #clock: Clock
+  readonly #open = new Set<Steps>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** The steps must not throw. @returns a promise only if they need several turns */
+  run(steps: Steps): Promise<void> | undefined {
+    const slices = new WorkSlices(this.#clock, JOB_STEPS_PER_SLICE * STEPS_PER_READING)
+    return endsInSlice(steps, slices) ? undefined : this.#continue(steps, slices)
+  }
+
+  /** Runs the open jobs to their end now. */
+  finish(): void {
+    for (const steps of this.#open) runToEnd(steps)
+  }
+
+  /** Gives up the open jobs. */
+  cancel(): void {
+    for (const steps of this.#open) steps.return()
+  }
+
+  async #continue(steps: Steps, slices: WorkSlices): Promise<void> {
+    this.#open.add(steps)
+    do await slices.pause()
+    while (!endsInSlice(steps, slices))
+    this.#open.delete(steps)
+  }
+}
+
+function endsInSlice(steps: Steps, slices: WorkSlices): boolean {
+  while (!steps.next().done) if (slices.isDue(STEPS_PER_READING)) return false
+  return true
 }

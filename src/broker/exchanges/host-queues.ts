@@ -1,3 +1,4 @@
+import { forEachInSteps } from '../../base/steps.ts'
 import type { Queue, QueueShape } from '../queues/model/queue.ts'
 import type { QueueStatus } from '../queues/model/queue-counts.ts'
 import type { Receiver, Subscription, Taker } from '../queues/model/receiver.ts'
@@ -33,6 +34,8 @@ export class HostQueues {
   readonly #owners = new QueueOwners()
   /** Queues whose latest consumer was exclusive. */
   readonly #reserved = new WeakSet<Queue>()
+  /** Owners whose queues are being deleted. */
+  readonly #leaving = new Set<Actor | undefined>()
 
   constructor(state: HostState) {
     this.#state = state
@@ -48,7 +51,10 @@ export class HostQueues {
   }
 
   find(name: string): Queue | undefined {
-    return this.#engine.find(this.#state.name, name)
+    const queue = this.#engine.find(this.#state.name, name)
+    // a client that connects again can use its names at once
+    if (queue && this.#leaving.size > 0 && this.#leaving.has(this.ownerOf(queue))) this.#deleteLeft(queue)
+    return queue?.isDeleted ? undefined : queue
   }
 
   /** @throws HostError notFound, resourceLocked */
@@ -176,10 +182,12 @@ export class HostQueues {
       this.#streams.configure(queue, this.#state.rules.rulesOf(queue).settings, isNew)
   }
 
-  /** An engine that does not serve deletes the queues at its next takeover. */
-  deleteOwned(owner: Actor): void {
-    for (const queue of this.#owners.queuesOf(owner))
-      if (this.#engine.isServing && this.find(queue.name) === queue) this.#engine.delete(queue)
+  /** @returns a promise if the work needs several turns */
+  deleteOwned(owner: Actor): Promise<void> | undefined {
+    const steps = forEachInSteps(this.#owners.queuesOf(owner), (queue) => this.#deleteLeft(queue))
+    const work = this.#engine.inSlices(steps)
+    if (work) this.#leaving.add(owner)
+    return work?.then(() => void this.#leaving.delete(owner))
   }
 
   deleted(queue: Queue): void {
@@ -190,6 +198,12 @@ export class HostQueues {
     const extension = this.#state.parts.extension()
     if (!extension) throw unmet("unsupported queue type 'stream'")
     return extension.streams
+  }
+
+  /** An engine that does not serve deletes the queue at its next takeover. */
+  #deleteLeft(queue: Queue): void {
+    const engine = this.#engine
+    if (engine.isServing && engine.find(this.#state.name, queue.name) === queue) engine.delete(queue)
   }
 
   #create(name: string, declaration: Declaration, actor: Actor, limit: number): Queue {

@@ -50,9 +50,9 @@ export class VirtualHost {
     this.#connections.add(connection)
   }
 
-  /** Also deletes the exclusive queues of the connection. */
-  disconnect(connection: HostConnection): void {
+  /** Also deletes the exclusive queues of the connection. @returns a promise if that needs several turns */
+  disconnect(connection: HostConnection): Promise<void> | undefined {
     this.#connections.delete(connection)
-    this.queues.deleteOwned(connection)
+    return this.queues.deleteOwned(connection)
   }
 }

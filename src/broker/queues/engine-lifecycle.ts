@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import { forEachInSteps, StepRunner, type Steps } from '../../base/steps.ts'
+import { forEachInSteps, StepJobs, StepRunner, type Steps } from '../../base/steps.ts'
 import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { SEGMENTS } from '../../store/segments/segment-files.ts'
@@ -34,6 +34,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
   readonly definitions = new Map<number, Definitions>()
   readonly #listeners = new Set<QueueListener>()
   readonly #replay: JournalReplay
+  readonly #jobs: StepJobs
   #takeover: Takeover | undefined
   #phase: 'loading' | 'loaded' | 'serving' = 'loading'
   #isReading = false
@@ -41,6 +42,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
 
   constructor(parts: EngineParts) {
     this.parts = parts
+    this.#jobs = new StepJobs(parts.clock)
     this.#replay = new JournalReplay(parts, this.definitions, {
       cleared: () => {
         this.#phase = 'loading'
@@ -121,6 +123,16 @@ export abstract class EngineLifecycle implements BrokerFeature {
     )
   }
 
+  /**
+   * Runs the long work of a client, such as the return of its messages, in slices. A stop completes it first.
+   * @param paused these queues deliver nothing until its end, so that no message overtakes one that returns
+   * @returns as `StepJobs.run`
+   */
+  inSlices(steps: Steps, paused: Iterable<Queue> = []): Promise<void> | undefined {
+    const work = this.#jobs.run(steps)
+    return work?.then(this.term?.dispatchers.pause(paused))
+  }
+
   // biome-ignore lint/correctness/useYield: reads no table
   *watchedTopics(): Steps<string[]> {
     return [QUEUES_TOPIC]
@@ -144,6 +156,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
   stop(): void {
     const { term } = this
     this.#review?.stop()
+    this.#jobs.finish()
     term?.end()
     this.term = undefined
     this.#phase = 'loading'

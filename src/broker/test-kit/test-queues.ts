@@ -138,3 +138,23 @@ export class QueuesFixture {
     return test
   }
 }
+
+/**
+ * Reads a number before and after the work at the end of each turn.
+ * @returns a function for its largest change between two readings
+ */
+export function largestChange(clock: VirtualClock, read: () => number): () => number {
+  let [last, largest] = [read(), 0]
+  const note = (): number => {
+    largest = Math.max(largest, Math.abs(read() - last))
+    last = read()
+    return largest
+  }
+  const endOfTurn = clock.endOfTurn.bind(clock)
+  clock.endOfTurn = (callback) =>
+    endOfTurn(() => {
+      note()
+      callback()
+    })
+  return note
+}

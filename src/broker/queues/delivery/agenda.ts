@@ -7,6 +7,10 @@ import { DueQueues } from './due-queues.ts'
 const STEPS_PER_TURN = 4096
 const STEPS_PER_VISIT = 512
 
+/** Selectors and dead letters make steps slow, so a visit counts as at least so many steps for its time. */
+const STEPS_PER_MS = 512
+const VISIT_MS_MAX = 2
+
 /** Node.js has no timers beyond 24 days. */
 const DELAY_MS_MAX = 86_400_000
 
@@ -23,6 +27,7 @@ export class Agenda {
   readonly #due = new DueQueues()
   readonly #timer: DeadlineTimer
   #stepsLeft = STEPS_PER_TURN
+  #visitEndMs = 0
   #isScheduled = false
   #isRenewing = false
   #isStopped = false
@@ -32,6 +37,11 @@ export class Agenda {
     this.#parts = parts
     this.#visit = visit
     this.#timer = new DeadlineTimer(parts.clock, () => this.#wakeDue())
+  }
+
+  /** Whether the present visit has used up its time. It reads the clock. */
+  get isVisitLate(): boolean {
+    return this.#parts.clock.monoMs() >= this.#visitEndMs
   }
 
   wake(queue: Queue): void {
@@ -61,17 +71,22 @@ export class Agenda {
 
   /** Visits the woken queues now. */
   readonly run = (): void => {
+    const { clock } = this.#parts
+    let nowMs = clock.monoMs()
     for (const queue of this.#woken) {
       if (this.#stepsLeft <= 0 || this.#isStopped) break
       this.#woken.delete(queue)
+      const beganMs = nowMs
+      this.#visitEndMs = beganMs + VISIT_MS_MAX
       const steps = this.#visit(queue, STEPS_PER_VISIT)
       if (steps >= STEPS_PER_VISIT) this.#woken.add(queue)
-      this.#stepsLeft -= 1 + steps
+      nowMs = clock.monoMs()
+      this.#stepsLeft -= Math.max(1 + steps, (nowMs - beganMs) * STEPS_PER_MS)
     }
     this.#isScheduled = false
     if (this.#stepsLeft > STEPS_PER_TURN / 2 || this.#isRenewing) return
     this.#isRenewing = true
-    this.#parts.clock.endOfTurn(this.#renew)
+    clock.endOfTurn(this.#renew)
   }
 
   readonly #renew = (): void => {

@@ -21,6 +21,8 @@ export class Dispatcher {
   readonly cursors: QueueCursor[] = []
   /** Engine time of the last use by a client. */
   usedMs = Number.NEGATIVE_INFINITY
+  /** See `Dispatchers.pause`. */
+  pauseCount = 0
   browsers: Map<Receiver, Browser> | undefined
   readonly #parts: DeliveryParts
   readonly #removals: Removals
@@ -140,8 +142,8 @@ export class Dispatcher {
     const { edits } = this.#parts
     const { queue, readyCount } = this
     for (const cursor of this.cursors) {
-      edits.removeRuns(queue, cursor.list, cursor.passedRuns())
       edits.cut(queue, cursor.list, cursor.position, cursor.readyBytes)
+      edits.removeRuns(queue, cursor.list, cursor.passedRuns())
       cursor.purged()
     }
     this.#selection?.purged()

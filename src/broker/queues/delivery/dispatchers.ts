@@ -1,4 +1,5 @@
 import type { Clock } from '../../../base/host.ts'
+import { STEPS_PER_READING } from '../../../base/work-slices.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { Queue } from '../model/queue.ts'
 import type { Receiver, Subscription, Taker } from '../model/receiver.ts'
@@ -97,6 +98,16 @@ export class Dispatchers {
     return this.#open(queue).purge()
   }
 
+  /** The queues deliver nothing until the returned function is called. */
+  pause(queues: Iterable<Queue>): () => void {
+    const paused = [...queues].flatMap((queue) => this.#all.get(queue) ?? [])
+    for (const dispatcher of paused) dispatcher.pauseCount++
+    return () => {
+      for (const dispatcher of paused)
+        if (--dispatcher.pauseCount === 0) this.#parts.agenda.wake(dispatcher.queue)
+    }
+  }
+
   touch(queue: Queue): void {
     const { agenda, nowMs, rulesOf } = this.#parts
     const { unusedMsMax } = rulesOf(queue)
@@ -177,7 +188,8 @@ export class Dispatchers {
   }
 
   #run(dispatcher: Dispatcher, stepsMax: number): number {
-    const { browsers, queue } = dispatcher
+    const { browsers, pauseCount, queue } = dispatcher
+    if (pauseCount > 0) return 0
     const nowMs = this.#parts.nowMs()
     let steps = this.#repeat(queue, dispatcher, nowMs, stepsMax)
     if (browsers) steps += this.#browse(queue, browsers, nowMs, stepsMax)
@@ -202,11 +214,15 @@ export class Dispatchers {
   }
 
   #repeat(queue: Queue, worker: Dispatcher | Browser, nowMs: number, stepsMax: number): number {
-    const { source } = this.#parts
+    const { agenda, source } = this.#parts
     let steps = 0
     source.forget()
-    while (steps < stepsMax && !queue.isDeleted && worker.step(nowMs))
+    for (let readAt = STEPS_PER_READING; steps < stepsMax && !queue.isDeleted && worker.step(nowMs); ) {
       steps += 1 + source.lastBytes / BYTES_PER_STEP
+      if (steps < readAt) continue
+      if (agenda.isVisitLate) return Math.max(steps, stepsMax)
+      readAt = steps + STEPS_PER_READING
+    }
     return steps
   }
 

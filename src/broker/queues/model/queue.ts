@@ -1,7 +1,7 @@
 import { IdSet } from './id-set.ts'
 import type { QueueMessage } from './queue-message.ts'
 import type { QueueRules } from './queue-rules.ts'
-import { idsOf, type Runs } from './runs.ts'
+import { countOf, idsOf, type Runs } from './runs.ts'
 
 /** `transient` queues survive only a leader change, and `connection` ones not even that. The indexes are stored. */
 export const LIFETIMES = ['durable', 'transient', 'connection'] as const
@@ -48,7 +48,14 @@ export class MessageList extends IdSet {
 
   override remove(runs: Runs): void {
     super.remove(runs)
-    if (this.returns) for (const id of idsOf(runs)) this.returns.delete(id)
+    const { returns } = this
+    if (returns && countOf(runs) <= this.count) for (const id of idsOf(runs)) returns.delete(id)
+    else if (returns) {
+      // after a purge, far fewer stay than leave
+      this.returns = undefined
+      for (const id of idsOf(this.runsFrom(0, this.count)))
+        if (returns.has(id)) this.setReturns(id, returns.get(id) as number)
+    }
     if (this.returns?.size === 0) this.returns = undefined
   }
 

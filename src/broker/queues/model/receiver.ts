@@ -1,5 +1,8 @@
 import type { QueueMessage } from './queue-message.ts'
 
+/** A request that names more deliveries settles them with `QueueEngine.inSlices`. */
+export const FEW_DELIVERIES = 512
+
 /** A message that a consumer holds. Only the first outcome counts, and none does after its queue has ended. */
 export interface Delivery {
   /** Whether a consumer may have had it before. */

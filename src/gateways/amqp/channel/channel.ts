@@ -91,8 +91,8 @@ export class Channel extends ChannelOutput {
     this.confirms?.add(outcome)
   }
 
-  settle(tag: number, isMultiple: boolean, verdict: Verdict): void {
-    this.deliveries.unacked.settle(tag, isMultiple, verdict, this.transaction !== undefined)
+  settle(tag: number, isMultiple: boolean, verdict: Verdict): Promise<void> | undefined {
+    return this.deliveries.settle(tag, isMultiple, verdict, this.transaction !== undefined)
   }
 
   /** Called for each change of a durable definition. Temporary ones would flood the audit log. */
@@ -113,9 +113,9 @@ export class Channel extends ChannelOutput {
   }
 
   /** Ends its consumers and its transaction, and returns its unacknowledged messages. */
-  release(verdict: Verdict): void {
+  release(verdict: Verdict): Promise<void> | undefined {
     this.transaction?.clear()
-    this.consuming?.close(verdict)
+    return this.consuming?.close(verdict)
   }
 
   facts(): ChannelFacts {

@@ -1,3 +1,4 @@
+import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { ConsumerOptions } from '../../../broker/exchanges/model/clients.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
@@ -27,13 +28,16 @@ export class Deliveries implements ConsumerOwner {
   #lastTag = 0
   /** The tags of cancel notifications that wait for a reply. */
   #heldCancels: string[] | undefined
+  /** The last long settlement, which may be under way. */
+  #settling: Steps | undefined
+  #isClosed = false
 
   constructor(output: ChannelOutput) {
     this.output = output
   }
 
   get credit(): number {
-    return (this.globalPrefetch || UNACKED_MAX) - this.#heldCount
+    return this.#isClosed ? 0 : (this.globalPrefetch || UNACKED_MAX) - this.#heldCount
   }
 
   /** As in RabbitMQ, a limit for each consumer ends that of the channel. */
@@ -109,7 +113,7 @@ export class Deliveries implements ConsumerOwner {
       throw unmet(`channel has ${UNACKED_MAX} unacknowledged messages; acknowledge some before basic.get`)
     const { output } = this
     const { queues } = output.session.host
-    const holder = needsAck ? { timeoutMs: this.timeoutMsOf(queue), settled: ignore } : undefined
+    const holder = needsAck ? { queue, timeoutMs: this.timeoutMsOf(queue), settled: ignore } : undefined
     queues.take(queue, {
       deliver: (message, delivery) => {
         output.send('basic.get-ok', {
@@ -151,18 +155,43 @@ export class Deliveries implements ConsumerOwner {
 
   /** @throws HostError if an acknowledgement is late */
   checkTimeouts(): void {
-    const late = this.unacked.lateHolder(this.output.session.parts.ticks)
+    const late = !this.#isClosed && this.unacked.lateHolder(this.output.session.parts.ticks)
     if (late)
       throw unmet(
         `delivery acknowledgement on channel ${this.output.number} timed out. Timeout value used: ${late.timeoutMs} ms. Set amqpConsumerTimeoutMs or x-consumer-timeout to change it`,
       )
   }
 
-  close(verdict: Verdict): void {
-    for (const tag of this.consumers.keys()) this.cancel(tag)
+  /** See `Unacked.settle`. @returns a promise if later commands must wait */
+  settle(
+    tag: number,
+    isMultiple: boolean,
+    verdict: Verdict,
+    awaitsCommit: boolean,
+  ): Promise<void> | undefined {
+    const { unacked } = this
+    const steps = unacked.settle(tag, isMultiple, verdict, awaitsCommit)
+    if (!steps) return undefined
+    this.#settling = steps
+    return this.output.session.parts.broker.queues.inSlices(
+      steps,
+      verdict === 'requeue' ? unacked.queues : [],
+    )
+  }
+
+  /** Only the first call counts. @returns a promise if the work needs several turns */
+  close(verdict: Verdict): Promise<void> | undefined {
+    if (this.#isClosed) return undefined
+    this.#isClosed = true
     if (this.replies) this.cancel(this.replies.tag)
-    this.unacked.rollBack()
-    this.unacked.settle(0, true, verdict, false)
+    return this.output.session.parts.broker.queues.inSlices(this.#closing(verdict), this.unacked.queues)
+  }
+
+  *#closing(verdict: Verdict): Steps {
+    // otherwise acknowledged messages would return
+    if (this.#settling) yield* this.#settling
+    yield* forEachInSteps(this.consumers.keys(), (tag) => this.cancel(tag))
+    yield* this.unacked.closing(verdict)
   }
 
   #notify(consumerTag: string): void {

@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { runToEnd } from '../../../base/steps.ts'
+import { Queue } from '../../../broker/queues/model/queue.ts'
 import { Unacked } from './unacked.ts'
 
 describe('Unacked', () => {
   it('settles all earlier deliveries once, also across gaps and after a rollback', () => {
     const [unacked, acked]: [Unacked, number[]] = [new Unacked(), []]
-    const holder = { timeoutMs: 1, settled: () => undefined }
+    const shape = { space: '/', lifetime: 'durable', isAutoDelete: false, details: '' } as const
+    const holder = { queue: new Queue(0, 'q', shape), timeoutMs: 1, settled: () => undefined }
     const unused = {
       isRedelivered: false,
       returnCount: 0,
@@ -18,7 +21,8 @@ describe('Unacked', () => {
     unacked.settle(4, true, 'ack', true)
     unacked.rollBack()
     for (const tag of [3, 1000, 1001]) {
-      unacked.settle(tag, true, 'ack', false)
+      const steps = unacked.settle(tag, true, 'ack', false)
+      if (steps) runToEnd(steps)
       assert.equal(acked.at(-1), tag)
     }
     assert.deepEqual(acked, [2, 1, 3, 4, 1000, 1001])

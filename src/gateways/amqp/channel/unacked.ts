@@ -1,11 +1,14 @@
+import { forEachInSteps, ITEMS_PER_STEP, type Steps } from '../../../base/steps.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
-import type { Delivery } from '../../../broker/queues/model/receiver.ts'
+import type { Queue } from '../../../broker/queues/model/queue.ts'
+import { type Delivery, FEW_DELIVERIES } from '../../../broker/queues/model/receiver.ts'
 
 /** `abandon`: the broker aborts the connection, so the return does not count against a delivery limit. */
 export type Verdict = 'ack' | 'requeue' | 'reject' | 'abandon'
 
 /** The consumer or the `basic.get` that has received a message. */
 export interface Holder {
+  readonly queue: Queue
   readonly timeoutMs: number
   settled(): void
 }
@@ -19,11 +22,14 @@ interface Held {
 
 /** The deliveries of a channel that the client has not settled, or not committed. */
 export class Unacked {
+  /** The queues of the deliveries, and some of earlier ones. */
+  queues = new Set<Queue>()
   /** In the order of their tags. */
   #held = new Map<number, Held>()
   readonly #uncommitted: (readonly [Held, Verdict])[] = []
   /** No tag in `#held` is smaller. */
   #tagMin = 1
+  #tagMax = 0
   /** No delivery is late before this tick. */
   #checkTicks = Number.POSITIVE_INFINITY
 
@@ -32,25 +38,34 @@ export class Unacked {
   }
 
   add(held: Held): void {
+    if (this.queues.size > 2 * this.count + 16)
+      this.queues = new Set(Array.from(this.#all(), ({ holder }) => holder.queue))
+    this.queues.add(held.holder.queue)
     this.#held.set(held.tag, held)
+    this.#tagMax = held.tag
     this.#checkTicks = Math.min(this.#checkTicks, lateTicksOf(held))
   }
 
   /**
    * @param tag 0 with `isMultiple`: all
+   * @returns the steps that settle many deliveries. No other `settle` may follow before their end
    * @throws HostError if the client does not hold this delivery
    */
-  settle(tag: number, isMultiple: boolean, verdict: Verdict, awaitsCommit: boolean): void {
+  settle(tag: number, isMultiple: boolean, verdict: Verdict, awaitsCommit: boolean): Steps | undefined {
     const last = this.#held.get(tag)
     if (!last && !(isMultiple && tag === 0)) throw unmet(`unknown delivery tag ${tag}`)
     if (last && !isMultiple) this.#take(last, verdict, awaitsCommit)
-    else if (last && tag - this.#tagMin < this.#held.size) this.#takeUpTo(tag, verdict, awaitsCommit)
-    else
-      for (const held of this.#held.values()) {
-        this.#tagMin = held.tag + 1
-        this.#take(held, verdict, awaitsCommit)
-        if (held === last) break
-      }
+    else if (last && tag - this.#tagMin < FEW_DELIVERIES) this.#takeUpTo(tag, verdict, awaitsCommit)
+    else return this.#taking(tag || this.#tagMax, verdict, awaitsCommit)
+    return undefined
+  }
+
+  /** Rolls back, and settles all deliveries. No other may be added. */
+  *closing(verdict: Verdict): Steps {
+    if (this.count < FEW_DELIVERIES) this.rollBack()
+    yield* forEachInSteps(this.#all(), (held) => apply(held, verdict))
+    this.#uncommitted.length = 0
+    this.#held.clear()
   }
 
   commit(): void {
@@ -62,7 +77,8 @@ export class Unacked {
     const all = [...this.#uncommitted.splice(0).map(([held]) => held), ...this.#held.values()]
     this.#held = new Map()
     this.#tagMin = 1
-    for (const held of all.sort((one, other) => one.tag - other.tag)) this.add(held)
+    this.#checkTicks = 0
+    for (const held of all.sort((one, other) => one.tag - other.tag)) this.#held.set(held.tag, held)
   }
 
   /** Returns the holder of a delivery whose time is over. */
@@ -74,6 +90,21 @@ export class Unacked {
       if (ticks >= this.#checkTicks) return held.holder
     }
     return undefined
+  }
+
+  *#all(): Iterable<Held> {
+    for (const [held] of this.#uncommitted) yield held
+    yield* this.#held.values()
+  }
+
+  *#taking(last: number, verdict: Verdict, awaitsCommit: boolean): Steps {
+    const isDense = last - this.#tagMin < this.#held.size
+    const tags = isDense ? undefined : this.#held.keys()
+    for (let count = 1; this.#tagMin <= last; count++) {
+      if (tags) this.#tagMin = tags.next().value ?? last + 1
+      this.#takeUpTo(Math.min(this.#tagMin, last), verdict, awaitsCommit)
+      if (count % ITEMS_PER_STEP === 0) yield
+    }
   }
 
   /** Uses no iterator. Each new one passes all deleted entries, which takes quadratic time without a prefetch. */

@@ -289,7 +289,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   async #confirmClose(): Promise<void> {
     if (this.session) {
       await this.session.finish()
-      this.#leave(this.#phase, 'requeue')
+      for (const work of this.#leave(this.#phase, 'requeue')) await work
       await storedIn(this.#parts.broker)
     }
     this.send('connection.close-ok')
@@ -308,12 +308,12 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     this.proceed()
   }
 
-  #leave(phase: Phase, verdict: Verdict): void {
+  #leave(phase: Phase, verdict: Verdict): Promise<void>[] {
     const { session } = this
     this.#phase = phase
     this.#lateTicks = 0
     this.session = undefined
-    session?.end(verdict)
+    return session?.end(verdict) ?? []
   }
 
   #write(frame: Buffer): void {

@@ -11,6 +11,7 @@ import { BODY_FRAME, HEADER_FRAME, METHOD_FRAME } from '../codec/frames.ts'
 import { idOf, methodIdOf, nameOf, readMethod } from '../codec/methods.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 import { dispatch } from '../methods/dispatch.ts'
+import type { Handled } from '../methods/handler.ts'
 import { Backlog, type Command } from './backlog.ts'
 import { IncomingMessage } from './incoming-message.ts'
 import { closeFields, refusalOf } from './refusal.ts'
@@ -120,16 +121,17 @@ export class ChannelInput {
     }
   }
 
-  /** Drops the waiting commands, and frees all that the channel holds. It sends nothing. */
-  end(verdict: Verdict): void {
+  /** Drops the waiting commands, and frees all that the channel holds. It sends nothing. @returns as `Deliveries.close` */
+  end(verdict: Verdict): Promise<void> | undefined {
     this.channel.isOpen = false
-    this.channel.release(verdict)
+    const releasing = this.channel.release(verdict)
     this.#incoming?.clear(true)
     this.#timer?.cancel()
     this.#setBlocked(undefined)
     this.#owner.countBacklog(-(this.#backlog?.bytes ?? 0))
     this.#backlog = undefined
     this.work = undefined
+    return releasing
   }
 
   #assemble(type: number, payload: WireReader): void {
@@ -167,14 +169,17 @@ export class ChannelInput {
   }
 
   #handle(id: number, payload: WireReader): void {
+    const work = this.#begin(id, payload)
+    if (work) this.work = this.#await(work, id)
+  }
+
+  #begin(id: number, payload: WireReader): Handled {
     if (id === ACK) {
       payload.skip(4)
-      this.channel.settle(payload.longlong(), (payload.octet() & 1) === 1, 'ack')
-      return
+      return this.channel.settle(payload.longlong(), (payload.octet() & 1) === 1, 'ack')
     }
     const method = readMethod(new WireReader(payload.buffer, payload.at, payload.end))
-    const work = id === CLOSE ? this.#close() : dispatch(this.channel, method.name, method)
-    if (work) this.work = this.#await(work, id)
+    return id === CLOSE ? this.#close() : dispatch(this.channel, method.name, method)
   }
 
   async #await(work: Promise<void>, id: number): Promise<void> {
@@ -211,7 +216,8 @@ export class ChannelInput {
 
   async #close(): Promise<void> {
     const { channel } = this
-    channel.release('requeue')
+    const releasing = channel.release('requeue')
+    if (releasing) await releasing
     await channel.stored()
     if (!channel.isOpen) return
     channel.send('channel.close-ok')

@@ -149,12 +149,13 @@ export class OpenSession implements InputOwner, HostConnection {
     )
   }
 
-  end(verdict: Verdict): void {
+  /** @returns the parts of the work that need several turns */
+  end(verdict: Verdict): Promise<void>[] {
     this.#isEnded = true
     this.window.close()
-    for (const input of this.inputs.values()) input.end(verdict)
+    const works = Array.from(this.inputs.values(), (input) => input.end(verdict))
     this.inputs.clear()
-    this.host.disconnect(this)
+    return [...works, this.host.disconnect(this)].filter((work) => work !== undefined)
   }
 
   resumeConsumers(): void {

@@ -4,7 +4,7 @@ import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { Channel } from '../channel/channel.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import type { Fields } from '../codec/methods.ts'
-import { afterDeliveries, type Handlers } from './handler.ts'
+import { after, afterDeliveries, type Handlers } from './handler.ts'
 
 /** The methods of consumers. `ChannelInput` reads `basic.publish` and `basic.ack` itself. */
 export const basicMethods: Handlers = {
@@ -52,10 +52,8 @@ export const basicMethods: Handlers = {
 
   'basic.recover-async': recover,
 
-  'basic.recover': (channel, method) => {
-    recover(channel, method)
-    channel.send('basic.recover-ok')
-  },
+  'basic.recover': (channel, method) =>
+    after(channel, recover(channel, method), () => channel.send('basic.recover-ok')),
 }
 
 function readable({ session }: Channel, name: string): Queue {
@@ -63,7 +61,7 @@ function readable({ session }: Channel, name: string): Queue {
   return session.host.queues.get(name, session)
 }
 
-function recover(channel: Channel, { requeue }: Fields<'basic.recover'>): void {
+function recover(channel: Channel, { requeue }: Fields<'basic.recover'>): Promise<void> | undefined {
   if (!requeue) throw new AmqpError('NOT_IMPLEMENTED', 'requeue=false')
-  channel.deliveries.unacked.settle(0, true, 'requeue', false)
+  return channel.deliveries.settle(0, true, 'requeue', false)
 }

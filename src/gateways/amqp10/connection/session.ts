@@ -1,3 +1,4 @@
+import { FEW_DELIVERIES } from '../../../broker/queues/model/receiver.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
@@ -153,7 +154,11 @@ export class Session {
   ): void {
     const { container, unsettled } = this.#channel
     if (span > 0) container.client.peer.countSlowRequest()
-    if (span < unsettled.size)
+    if (!transaction && Math.min(span, unsettled.size) >= FEW_DELIVERIES)
+      container.client.settleMany([...unsettled.keys()], verdict, undefined, (id) => {
+        if ((id - first) >>> 0 <= span) this.#settle(id, verdict, undefined)
+      })
+    else if (span < unsettled.size)
       for (let step = 0; step <= span; step++) this.#settle((first + step) | 0, verdict, transaction)
     else
       for (const id of unsettled.keys())

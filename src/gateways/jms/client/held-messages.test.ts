@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { runToEnd } from '../../../base/steps.ts'
 import { HeldLimit, HeldMessages } from './held-messages.ts'
 
 describe('HeldLimit', () => {
@@ -12,8 +13,8 @@ describe('HeldLimit', () => {
     for (const tag of [1, 2]) one.add(tag, delivery)
     other.add(3, delivery)
     assert.deepEqual([limit.room, calls], [0, 0])
-    one.settleRange(1, 2, 'consumed')
-    other.close(undefined)
+    for (const tag of one.tagsIn(1, 2)) one.settle(tag, 'consumed')
+    runToEnd(other.closing(undefined))
     assert.deepEqual([limit.room, calls], [3, 1])
   })
 })

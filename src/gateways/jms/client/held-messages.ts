@@ -1,3 +1,4 @@
+import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { Delivery } from '../../../broker/queues/model/receiver.ts'
 import type { Seen, Verdict } from '../model/requests.ts'
 import { settle, type Transaction } from './transaction.ts'
@@ -54,19 +55,17 @@ export class HeldMessages {
     return true
   }
 
-  /** Includes both ends. @returns how many were held */
-  settleRange(first: number, last: number, verdict: Verdict, transaction?: Transaction): number {
-    const { count } = this
-    if (first === last) return Number(this.settle(last, verdict, transaction))
-    for (const tag of this.tags()) {
+  /** In ascending order. Includes both ends. */
+  tagsIn(first: number, last: number): number[] {
+    const tags: number[] = []
+    for (const tag of this.#tags()) {
       if (tag > last) break
-      if (tag >= first) this.settle(tag, verdict, transaction)
+      if (tag >= first) tags.push(tag)
     }
-    return count - this.count
+    return tags
   }
 
-  /** In ascending order. */
-  tags(): Iterable<number> {
+  #tags(): Iterable<number> {
     if (!this.#isSorted) this.#all = new Map([...this.#all].sort(([one], [other]) => one - other))
     this.#isSorted = true
     return this.#all.keys()
@@ -82,15 +81,19 @@ export class HeldMessages {
    * Returns all messages. Those that an application has seen count as failed. Those that it may have seen are only flagged as
    * redelivered, because otherwise a whole prefetch would reach the delivery limit together.
    * @param seen if nothing is known, the oldest message counts as failed
+   * @param returned called with the tag of each message
    */
-  close(seen: Seen | undefined): void {
-    const [oldest = 0] = this.tags()
-    const { count } = this
+  *closing(seen: Seen | undefined, returned?: (tag: number) => void): Steps {
+    const [oldest = 0] = this.#tags()
+    const all = this.#all
     const flaggedMax = seen?.last ?? Number.POSITIVE_INFINITY
-    const failedMax = seen ? (seen.isOfConsumer || this.#all.has(seen.last) ? seen.last : 0) : oldest
+    const failedMax = seen ? (seen.isOfConsumer || all.has(seen.last) ? seen.last : 0) : oldest
     this.#isClosed = true
-    for (const [tag, delivery] of this.#all) delivery.release(tag <= failedMax, tag <= flaggedMax)
-    this.#all.clear()
-    this.#limit.free(count)
+    this.#all = new Map()
+    yield* forEachInSteps(all, ([tag, delivery]) => {
+      delivery.release(tag <= failedMax, tag <= flaggedMax)
+      returned?.(tag)
+    })
+    this.#limit.free(all.size)
   }
 }

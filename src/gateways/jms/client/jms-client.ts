@@ -1,8 +1,10 @@
 import { isBusy } from '../../../base/errors.ts'
+import { forEachInSteps } from '../../../base/steps.ts'
 import { NEEDS_SYNC } from '../../../broker/exchanges/model/outcome.ts'
 import { checkName } from '../../../broker/exchanges/rules/value-checks.ts'
+import { FEW_DELIVERIES } from '../../../broker/queues/model/receiver.ts'
 import { Refusal } from '../model/refusal.ts'
-import type { ConsumerOrder, Sending, Sink } from '../model/requests.ts'
+import type { ConsumerOrder, Sending, Sink, Verdict } from '../model/requests.ts'
 import { Answers } from './answers.ts'
 import { bindingOf } from './destinations.ts'
 import { HostSession } from './host-session.ts'
@@ -22,6 +24,8 @@ const BUSY_MS_MAX = 30_000
 export class JmsClient<Token> extends HostSession<Token> {
   readonly #answers = new Answers(this.parts, this.peer)
   readonly #sender = new Sender(this, this.destinations)
+  /** The calls of `confirm` that wait for `settleMany`. */
+  #waiting: [Token | undefined, boolean][] | undefined
 
   /** Whether any request was refused, even if its answer still waits for earlier ones. */
   get hasRefused(): boolean {
@@ -46,7 +50,37 @@ export class JmsClient<Token> extends HostSession<Token> {
 
   /** Answers when all changes so far are stored. @param isDurable whether they need what a persistent send needs */
   confirm(token: Token | undefined, isDurable = false): void {
-    this.#answers.accept(token, isDurable && this.parts.settings.jmsSyncSends ? NEEDS_SYNC : 0)
+    if (this.#waiting) this.#waiting.push([token, isDurable])
+    else this.#answers.accept(token, isDurable && this.parts.settings.jmsSyncSends ? NEEDS_SYNC : 0)
+  }
+
+  /**
+   * Runs an acknowledgement. A long one outside of a transaction runs in slices, and its answer and later frames wait.
+   * @param verdict undefined if it differs between the messages
+   */
+  settleMany(
+    tags: readonly number[],
+    verdict: Verdict | undefined,
+    transaction: Transaction | undefined,
+    settle: (tag: number) => void,
+  ): void {
+    if (transaction || tags.length < FEW_DELIVERIES) {
+      for (const tag of tags) settle(tag)
+      return
+    }
+    const paused =
+      verdict === 'consumed' ? [] : [...this.consumers].flatMap(({ readers }) => [...readers.keys()])
+    const work = this.parts.broker.queues.inSlices(forEachInSteps(tags, settle), paused)
+    if (!work) return
+    const waiting: [Token | undefined, boolean][] = []
+    this.#waiting = waiting
+    void this.peer.exclusive(
+      work.then(() => {
+        this.#waiting = undefined
+        for (const [token, isDurable] of waiting) this.confirm(token, isDurable)
+        this.resumeConsumers()
+      }),
+    )
   }
 
   refuse(token: Token | undefined, error: unknown): void {

@@ -91,12 +91,12 @@ export class JmsConsumer implements ReaderOwner {
     this.session.parts.turn.addWork(() => dried('turn'))
   }
 
-  /** @param seen see `HeldMessages.close` */
-  close(seen?: Seen): void {
+  /** See `HeldMessages.closing`. */
+  close(seen?: Seen, returned?: (tag: number) => void): void {
     if (!this.session.consumers.delete(this)) return
     this.session.peer.countMemory(-this.#ownBytes)
     this.#stopWatching?.()
-    this.held.close(seen)
+    void this.session.parts.broker.queues.inSlices(this.held.closing(seen, returned), this.readers.keys())
     for (const reader of this.readers.values()) this.#remove(reader)
   }
 

@@ -39,8 +39,10 @@ export function acknowledge({ client, consumers, ids, transactions }: ClientStat
   if (!verdict || consumer?.source.order.isBrowser) return
   const held = consumer?.source.held
   const transaction = transactions.get(transactionId)
-  if (held && first !== last && last > 0) checkRange(held, first, last, count, transaction)
-  const settled = held?.settleRange(first, last, verdict, transaction) ?? 0
+  const settled =
+    held && first !== last && last > 0
+      ? settleRange(client, { held, first, last, count }, verdict, transaction)
+      : Number(held?.settle(last, verdict, transaction) ?? 0)
   if (transaction && settled < count)
     transaction.failure ??= new Refusal(
       'invalid',
@@ -53,20 +55,19 @@ function ownTag(tag: number | undefined, latest: number): number {
   return tag !== undefined && tag > 0 && tag <= latest ? tag : 0
 }
 
-/** If a client reorders its prefetched messages, a range can include some that the application has not got. */
-function checkRange(
-  held: HeldMessages,
-  first: number,
-  last: number,
-  count: number,
+/** If a client reorders its prefetched messages, a range can include some that the application has not got. @returns how many were held */
+function settleRange(
+  client: ClientState['client'],
+  { count, first, held, last }: { held: HeldMessages; first: number; last: number; count: number },
+  verdict: Verdict,
   transaction: Transaction | undefined,
-): void {
-  let found = 0
-  for (const tag of held.tags()) {
-    if (tag > last) break
-    if (tag >= first) found++
+): number {
+  const tags = held.tagsIn(first, last)
+  const found = tags.length
+  if (first < last && found <= count) {
+    client.settleMany(tags, verdict, transaction, (tag) => held.settle(tag, verdict, transaction))
+    return found
   }
-  if (first < last && found <= count) return
   const refusal = new Refusal(
     'invalid',
     `an ack for ${count} messages names a range of ${found}; acknowledge reordered messages one by one`,

@@ -67,18 +67,18 @@ export class Subscriber implements Sink {
   /** Ids stay until the commit, because ABORT leaves the messages unacknowledged. */
   settle(last: number, verdict: Verdict, transaction: Transaction | undefined): void {
     const { held } = this.consumer
-    for (const tag of this.order.isCumulative ? held.tags() : [last]) {
-      if (tag > last) break
-      if (!transaction) this.#owner.ackIds.delete(tag)
+    const { ackIds, client } = this.#owner
+    const tags = this.order.isCumulative ? held.tagsIn(0, last) : [last]
+    client.settleMany(tags, verdict, transaction, (tag) => {
+      if (!transaction) ackIds.delete(tag)
       held.settle(tag, verdict, transaction)
-    }
+    })
     this.consumer.resume()
   }
 
   close(): void {
     this.isOpen = false
-    for (const tag of this.consumer.held.tags()) this.#owner.ackIds.delete(tag)
-    this.consumer.close()
+    this.consumer.close(undefined, (tag) => this.#owner.ackIds.delete(tag))
   }
 
   /** @param lines begin with the message id */

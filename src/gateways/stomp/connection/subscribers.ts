@@ -58,7 +58,7 @@ export class Subscribers {
     const named = headers.get('subscription')
     const entry = this.ackIds.find(
       headers.get('id') ?? required(headers, 'message-id'),
-      (holder) => !named || holder.order.tag === named,
+      (holder) => holder.isOpen && (!named || holder.order.tag === named),
     )
     if (entry) entry.holder.settle(entry.tag, verdict, transaction)
     else if (transaction || headers.has('receipt'))
