@@ -62,6 +62,12 @@ export function memoryMiB(pids: readonly number[], field: 'VmRSS' | 'VmHWM' | 'R
   return kib / 1024
 }
 
+/** The time in which the main thread of a process has run or has waited for a core, in milliseconds. */
+export function runnableMs(pid: number): number {
+  const [cpuNs = 0, queuedNs = 0] = (readProc(`/proc/${pid}/schedstat`) ?? '').split(' ').map(Number)
+  return (cpuNs + queuedNs) / 1e6
+}
+
 /** One field of /proc/PID/io. */
 export function ioCount(pid: number, field: 'rchar' | 'read_bytes' | 'syscr'): number {
   return Number(new RegExp(`^${field}: (\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])

@@ -94,7 +94,7 @@ async function kafkaTransactions(ports: AllPorts): Promise<Session> {
 
 async function amqpTransactions(ports: AllPorts): Promise<Session> {
   const queue = 'soak-transactions'
-  const client = await RawAmqp.open(ports.amqp)
+  const client = await new RawAmqp(ports.amqp).logIn()
   await client.call('queue.declare', { queue, durable: true })
   await client.call('tx.select')
   await client.call('basic.consume', { queue })

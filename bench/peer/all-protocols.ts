@@ -23,8 +23,8 @@ export interface AllPorts extends Ports {
   readonly openwire: number
 }
 
-export async function allPorts(): Promise<AllPorts> {
-  const ports = await freePorts()
+export async function allPorts(given?: Ports): Promise<AllPorts> {
+  const ports = given ?? (await freePorts())
   const { broker: amqp, grpc: management, http: mqtt, kafka: stomp, spare: openwire } = await freePorts()
   return { ...ports, rocketmq: ports.broker, amqp, amqp10: amqp, management, mqtt, stomp, openwire }
 }

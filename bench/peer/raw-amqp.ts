@@ -12,17 +12,11 @@ import { RawSocket } from './raw-socket.ts'
 
 /** An AMQP 0-9-1 connection with an open channel 1. It counts replies and deliveries, and keeps no message. */
 export class RawAmqp extends RawSocket {
-  deliveredCount = 0
-  returnedCount = 0
-  /** The reason of `connection.blocked`, while it lasts. */
-  blocked: string | undefined
-  #askedCount = 0
-  #repliedCount = 0
+  /** The messages in the queue of the last `queue.declare`. */
+  messageCount = 0
+  #publishedCount = 0
+  readonly #unconfirmed = new Set<number>()
   readonly #frames = new FrameReader(NEW_BUFFERS)
-
-  static async open(port: number): Promise<RawAmqp> {
-    return new RawAmqp(port).logIn()
-  }
 
   async logIn(): Promise<this> {
     // connection.open and channel.open have replies
@@ -38,12 +32,12 @@ export class RawAmqp extends RawSocket {
     return this.ask([methodFrame(channel, name, fields)])
   }
 
-  /** Writes all frames at once, and waits for their replies. */
-  ask(frames: readonly Buffer[], replyCount = frames.length): Promise<void> {
-    this.#askedCount += replyCount
-    const count = this.#askedCount
-    this.write(Buffer.concat(frames))
-    return this.until(() => this.#repliedCount >= count)
+  /** Publishes on channel 1, and waits for the confirms. */
+  async publish(messages: readonly Buffer[]): Promise<void> {
+    if (this.#publishedCount === 0) await this.call('confirm.select')
+    for (const _ of messages) this.#unconfirmed.add(++this.#publishedCount)
+    this.write(Buffer.concat(messages))
+    await this.until(() => this.#unconfirmed.size === 0)
   }
 
   protected read(chunk: Buffer): void {
@@ -53,12 +47,21 @@ export class RawAmqp extends RawSocket {
   }
 
   #take(method: Method): void {
+    if (method.name === 'queue.declare-ok') this.messageCount = method.messageCount
+    if (method.name === 'basic.ack') this.#confirm(method.deliveryTag, method.multiple)
     if (method.name === 'basic.deliver') this.deliveredCount++
-    else if (method.name === 'basic.return') this.returnedCount++
-    else if (method.name === 'connection.blocked') this.blocked = method.reason
-    else if (method.name === 'connection.unblocked') this.blocked = undefined
     else if (method.name === 'basic.nack') this.refuse('basic.nack')
-    else if ('replyCode' in method) this.refuse(`${method.replyCode} ${method.replyText}`)
-    else if (method.name.endsWith('-ok')) this.#repliedCount++
+    else if ('replyCode' in method && method.name !== 'basic.return')
+      this.refuse(`${method.replyCode} ${method.replyText}`)
+    else if (method.name.endsWith('-ok')) this.repliedCount++
+  }
+
+  #confirm(tag: number, isMultiple: boolean): void {
+    this.#unconfirmed.delete(tag)
+    if (!isMultiple) return
+    for (const each of this.#unconfirmed) {
+      if (each > tag) return
+      this.#unconfirmed.delete(each)
+    }
   }
 }

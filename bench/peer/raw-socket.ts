@@ -1,13 +1,13 @@
 import { connect, type Socket } from 'node:net'
 
-/** The broker has refused a request or closed the connection. The message has its words. */
-export class Refusal extends Error {}
-
 /** A loopback connection on which a load writes many frames at once, and waits only when it must. */
 export abstract class RawSocket {
   /** The first refusal. All later waits fail with it. */
   refusal: string | undefined
+  deliveredCount = 0
   readonly socket: Socket
+  protected repliedCount = 0
+  #askedCount = 0
   readonly #waiting = new Set<() => void>()
 
   constructor(port: number) {
@@ -16,7 +16,6 @@ export abstract class RawSocket {
       this.read(chunk)
       this.#changed()
     })
-    this.socket.on('drain', () => this.#changed())
     this.socket.on('error', (error) => this.refuse(`the connection has failed: ${error.message}`))
     this.socket.on('close', () => this.refuse('the connection is closed'))
   }
@@ -25,11 +24,19 @@ export abstract class RawSocket {
     this.socket.write(frames.length === 1 && frames[0] ? frames[0] : Buffer.concat(frames))
   }
 
-  /** @throws Refusal */
+  /** Writes all frames at once, and waits for their replies. */
+  ask(frames: readonly Buffer[], replyCount = frames.length): Promise<void> {
+    this.#askedCount += replyCount
+    const count = this.#askedCount
+    this.write(Buffer.concat(frames))
+    return this.until(() => this.repliedCount >= count)
+  }
+
+  /** @throws Error with the words of the broker, if it has refused a request or closed the connection */
   until(isDone: () => boolean): Promise<void> {
     return new Promise((resolve, reject) => {
       const check = (): void => {
-        if (this.refusal !== undefined) reject(new Refusal(this.refusal))
+        if (this.refusal !== undefined) reject(new Error(this.refusal))
         else if (isDone()) resolve()
         else return
         this.#waiting.delete(check)

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { poll } from '../peer/interruption.ts'
-import type { MemorySample } from './memory-sample.ts'
+import { type MemorySample, SAMPLE_SIGNAL } from './memory-sample.ts'
 
 export const SAMPLE_MS_MAX = 120_000
 
@@ -27,7 +27,7 @@ export class MemoryProbe {
     const result = `${this.#path}.json`
     rmSync(result, { force: true })
     writeFileSync(`${this.#path}.request`, snapshot)
-    if (pid !== undefined) process.kill(pid, 'SIGUSR2')
+    if (pid !== undefined) process.kill(pid, SAMPLE_SIGNAL)
     const isThere = (): boolean => {
       check?.()
       return existsSync(result)

@@ -2,6 +2,9 @@ import { readdirSync } from 'node:fs'
 import { getHeapCodeStatistics, getHeapSpaceStatistics, setFlagsFromString, writeHeapSnapshot } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
+/** The probe of the bench `turns` has SIGUSR2, and both can be in one process. */
+export const SAMPLE_SIGNAL = 'SIGURG'
+
 /** What a process holds after a garbage collection. */
 export interface MemorySample {
   /** Without compiled code, which grows until all paths have run often. */

@@ -5,6 +5,7 @@ import { PerformanceObserver } from 'node:perf_hooks'
 import { MarkingSteps } from './marking-steps.ts'
 import { TurnProfile } from './turn-profile.ts'
 import {
+  CPU_MS_MIN,
   type GcPause,
   IS_PROFILED,
   machineMs,
@@ -19,8 +20,10 @@ const PROFILED_MS_MIN = 8
 const originMs = machineMs() - performance.now()
 const schedstat = openSync('/proc/thread-self/schedstat', 'r')
 const schedstatText = Buffer.alloc(64)
-/** Four numbers for the end of each turn: the time, and so far the idle time, CPU time and time without a core. */
+const cpuMsMin = Number(process.env[CPU_MS_MIN] ?? 0)
+/** Four numbers for the beginning of each turn, and four for its end: the time, and so far the idle time, CPU time and time without a core. */
 const marks: number[] = []
+let lastMark: readonly [number, number, number, number] | undefined
 const gcPauses: GcPause[] = []
 
 process.once(PROBE_SIGNAL, () => {
@@ -43,7 +46,9 @@ function mark(): void {
   const length = readSync(schedstat, schedstatText, 0, schedstatText.length, 0)
   const [cpuNs, queuedNs] = schedstatText.toString('latin1', 0, length).split(' ')
   const nowMs = originMs + performance.now()
-  marks.push(nowMs, performance.nodeTiming.idleTime, Number(cpuNs) / 1e6, Number(queuedNs) / 1e6)
+  const now = [nowMs, performance.nodeTiming.idleTime, Number(cpuNs) / 1e6, Number(queuedNs) / 1e6] as const
+  if (lastMark && now[2] - lastMark[2] >= cpuMsMin) marks.push(...lastMark, ...now)
+  lastMark = now
   setImmediate(mark).unref()
 }
 
@@ -52,12 +57,13 @@ function writeRecord(profile: TurnProfile | undefined, markingSteps: readonly Gc
   const turns: Turn[] = []
   let next = 0
   let countedMs = 0
-  for (let at = 0; at + 8 <= marks.length; at += 4) {
+  for (let at = 0; at + 8 <= marks.length; at += 8) {
     const [beginMs = 0, idleBefore = 0, cpuBefore = 0, queuedBefore = 0] = marks.slice(at, at + 4)
     const [endMs = 0, idle = 0, cpu = 0, queued = 0] = marks.slice(at + 4, at + 8)
     const busyMs = endMs - beginMs - (idle - idleBefore)
     let gcMs = 0
     for (let pause = pauses[next]; pause && pause.beginMs < endMs; pause = pauses[++next]) {
+      if (pause.beginMs < beginMs) continue
       // one pause can contain another
       const pauseEndMs = Math.max(pause.beginMs + pause.durationMs, countedMs)
       gcMs += pauseEndMs - Math.max(pause.beginMs, countedMs)

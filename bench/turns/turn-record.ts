@@ -35,5 +35,8 @@ export interface TurnRecord {
 export const RECORD_FILE = 'BENCH_TURNS_FILE'
 export const IS_PROFILED = 'BENCH_TURNS_PROFILE'
 
+/** If this is set, the probe keeps only turns with at least so much CPU time, and so needs almost no memory. */
+export const CPU_MS_MIN = 'BENCH_TURNS_CPU_MS_MIN'
+
 /** The first signal starts the measurement, the second one writes the record. */
 export const PROBE_SIGNAL = 'SIGUSR2'

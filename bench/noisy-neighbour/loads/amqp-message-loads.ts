@@ -1,0 +1,105 @@
+import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
+import { batchOf, produceOf } from '#ternmq/gateways/kafka/test-kit/test-batches.ts'
+import type { RawAmqp } from '../../peer/raw-amqp.ts'
+import type { LoadRun, Loads } from '../load-run.ts'
+import { amqp, amqpMessage, fill, kafka, manage, mqtt, receive, times } from './clients.ts'
+import { accepted, createTopics } from './kafka-calls.ts'
+
+/** Fills queues, and lets one consumer without a prefetch limit read each of them. Nothing is acknowledged. */
+async function readWithoutAck(
+  run: LoadRun,
+  queueCount: number,
+  countMax: number,
+  type: string,
+): Promise<RawAmqp[]> {
+  const [client, queues] = [await amqp(run), times(queueCount, (n) => `unacked-${n}`)]
+  const readers = await Promise.all(queues.map(() => amqp(run)))
+  for (const queue of queues) {
+    await client.call('queue.declare', { queue, durable: true, arguments: { 'x-queue-type': type } })
+    await client.call('queue.bind', { queue, exchange: 'amq.fanout' })
+  }
+  const count = await fill(run, client, countMax, amqpMessage({ exchange: 'amq.fanout' }))
+  for (const [index, reader] of readers.entries()) reader.send('basic.consume', { queue: `unacked-${index}` })
+  await receive(run, readers, count * queueCount)
+  return readers
+}
+
+export const AMQP_MESSAGE_LOADS: Loads = {
+  prefetch: (run) => readWithoutAck(run, 8, 400_000 * run.scale, 'classic'),
+
+  'broken-consumer': (run) => readWithoutAck(run, 1, Math.min(250_000 * run.scale, 1_000_000), 'quorum'),
+
+  async 'mass-nack'(run) {
+    const [reader] = await readWithoutAck(run, 1, Math.min(250_000 * run.scale, 1_000_000), 'classic')
+    await run.shrink('rejection of all', { countMax: 1 }, async () => {
+      reader?.send('basic.nack', { multiple: true })
+      await reader?.call('basic.qos')
+    })
+  },
+
+  async 'amqp-transactions'(run) {
+    const clients = await Promise.all(times(60 * run.scale, () => amqp(run)))
+    await clients[0]?.call('queue.declare', { queue: 'committed', durable: true })
+    await Promise.all(clients.map((client) => client.call('tx.select')))
+    const message = amqpMessage({ routingKey: 'committed' }, Buffer.alloc(100_000))
+    await run.grow(
+      `messages of 100 kB in each of ${clients.length} transactions`,
+      { countMax: 100, batch: 2 },
+      () =>
+        Promise.all(
+          clients.map((client) => {
+            client.write(message, message)
+            return client.call('basic.qos')
+          }),
+        ),
+    )
+    await run.measure()
+    const open = clients.filter(({ refusal }) => refusal === undefined)
+    await run.once(`${open.length} commits`, () =>
+      Promise.all(open.map((client) => client.call('tx.commit'))),
+    )
+  },
+
+  async 'large-messages'(run) {
+    const [body, count, admin] = [Buffer.alloc(3_000_000, 'l'), 100, await amqp(run)]
+    await admin.call('queue.declare', { queue: 'large', durable: true })
+    await createTopics(await kafka(run), ['large'], 1)
+    for (const reader of await Promise.all(times(20, () => amqp(run))))
+      await reader.call('basic.consume', { queue: 'large', noAck: true })
+    const message = amqpMessage({ routingKey: 'large' }, body)
+    const request = produceOf('large', [
+      batchOf([{ value: body.subarray(0, 1_000_000) }], { baseTimeMs: Date.now() }),
+    ])
+    const clients = await Promise.all(times(count, () => Promise.all([amqp(run), mqtt(run), kafka(run)])))
+    await run.once(`${3 * count} messages at once`, () =>
+      Promise.all(
+        clients.flatMap(([first, second, third], n) => [
+          first.publish([message]),
+          second.publish([{ topic: `large/${n}`, payload: body, isRetained: true }]),
+          third.ask(PRODUCE, request).then(({ topics }) => accepted(topics[0]?.partitions ?? [])),
+        ]),
+      ),
+    )
+  },
+
+  async 'slow-pattern'(run) {
+    const [client, queue] = [await amqp(run), 'orders.shipped']
+    const definition = { 'dead-letter-exchange': 'amq.fanout' }
+    await manage(run, 'PUT policies/%2F/dead', { pattern: '^([a-z]+\\.?)+$', definition })
+    await client.call('queue.declare', { queue: 'DEAD', durable: true })
+    await client.call('queue.bind', { queue: 'DEAD', exchange: 'amq.fanout' })
+    // a search with backtracking needs exponential time for these names, which the pattern does not match
+    await run.grow('slow names', { countMax: 20, batch: 1 }, ([n]) =>
+      client.call('queue.declare', {
+        queue: `accounting.invoices.reminders.scheduled.weekly.v${n}`,
+        durable: true,
+      }),
+    )
+    await client.call('queue.declare', { queue, durable: true })
+    await client.publish([amqpMessage({ routingKey: queue })])
+    await client.call('basic.get', { queue })
+    client.send('basic.reject', { deliveryTag: 1 })
+    await client.call('basic.consume', { queue: 'DEAD', noAck: true })
+    run.lostCount += 1 - (await receive(run, [client], 1))
+  },
+}

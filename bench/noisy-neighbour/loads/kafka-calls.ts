@@ -1,0 +1,37 @@
+import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
+import type { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
+import { TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
+import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
+
+interface Result {
+  readonly errorCode: number
+  readonly errorMessage?: string | null
+}
+
+/** @throws Error with the name and the text of the first error */
+export function accepted(results: readonly Result[]): void {
+  const failed = results.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+  if (!failed) return
+  const [name] = Object.entries(ErrorCode).find(([, code]) => code === failed.errorCode) ?? [failed.errorCode]
+  throw new Error(`${name} ${failed.errorMessage ?? ''}`.trim())
+}
+
+export async function createTopics(
+  client: TestKafkaClient,
+  names: string[],
+  partitionCount: number,
+): Promise<void> {
+  const topics = names.map((name) => ({ name, partitionCount, replicationFactor: -1 }))
+  accepted((await client.ask(CreateTopics, { topics, timeoutMs: 60_000 })).topics)
+}
+
+/** Returns a producer that has its id, and whose calls throw at an error. */
+export async function producerOf(client: TestKafkaClient, transactionalId: string): Promise<TestProducer> {
+  const producer = new TestProducer(async (api, request, codeOf) => {
+    accepted([{ errorCode: codeOf(await client.ask(api, request)) ?? ErrorCode.NONE }])
+    return ErrorCode.NONE
+  }, transactionalId)
+  producer.timeoutMs = 900_000
+  await producer.init()
+  return producer
+}
