@@ -50,7 +50,7 @@ export function ownReadings(
       state: refusal ? findingOf(refusal) : 'fine',
     },
     { kind: 'disk', subject: subjectFor('disk'), state: diskState(disk, diskLimit) },
-    ...(['damage', 'slowDisk', 'wrongClock', 'tieredStorage', 'damagedObjects'] as const).map(
+    ...(['damage', 'memory', 'slowDisk', 'wrongClock', 'tieredStorage', 'damagedObjects'] as const).map(
       (kind): Reading => {
         const problem = problems.find((each) => each.kind === kind)
         return { kind, subject: subjectFor(kind), state: problem ? findingOf(problem) : 'fine' }

@@ -31,6 +31,7 @@ export const errorKinds = {
   busy: 'the broker is overloaded; try again later or use another broker',
   notWritable:
     'the store accepts no messages: the disk is full or has failed, or the broker is shutting down',
+  outOfMemory: 'the memory budget (`memoryBytesMax`) has no room for a new item; nothing has changed',
   notMaster: 'the broker is a slave, and only its master can do this',
   notLeader: 'another broker has this queue of a static topic now; the client must load the route again',
   shuttingDown: 'the server is shutting down',

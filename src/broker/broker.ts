@@ -117,16 +117,16 @@ interface BrokerParts extends LifecycleParts {
 /** Composes the core that all gateways share: topics, groups, messages and offsets, but no protocol. */
 export class Broker extends Lifecycle {
   readonly catalogue = new Catalogue(this.settings.brokerName, this.scope)
-  readonly topics = new TopicTable(this.settings, this.role, this.store, this.host)
+  readonly topics = new TopicTable(this.settings, this.role, this.store, this.host, this.memory)
   readonly mappings = new QueueMappings(this.host.clock)
   readonly policies = new TopicPolicies(() => this.store.features.state.level)
-  readonly groups = new SubscriptionGroupTable(this.settings, this.host.clock)
-  readonly offsets = new ConsumerOffsets(this.host.clock, this.addWork)
+  readonly groups = new SubscriptionGroupTable(this.settings, this.host.clock, this.memory)
+  readonly offsets = new ConsumerOffsets(this.host.clock, this.addWork, this.memory)
   readonly offsetChanges = new OffsetChanges(this.host.clock)
-  readonly clients = new ClientRegistry()
+  readonly clients = new ClientRegistry(this.memory)
   readonly claims = new GroupClaims(this.groups, this.clients)
   readonly arrivals = new Arrivals()
-  readonly locks = new QueueLocks()
+  readonly locks = new QueueLocks(this.memory)
   readonly previousHolders = new PreviousLockHolders()
   readonly consumerFilters = new ConsumerFilters(this.host.clock, this.role)
   readonly filters = new FilterSelection(this.settings, this.consumerFilters)
@@ -211,7 +211,7 @@ export class Broker extends Lifecycle {
     const base = {
       ...{ settings, role, store, clock, disk, log, memoryBytes, scope, addWork, turn: parts.turn },
       ...{ topics, mappings, policies, groups, offsets, arrivals, clients, claims, locks, previousHolders },
-      ...{ counters, consumerFilters, filters, filterBudget: new FilterBudget(clock) },
+      ...{ counters, consumerFilters, filters, filterBudget: new FilterBudget(clock), memory: this.memory },
     }
     store.onArrival = arrivals.arrived
     clients.hasRelays = settings.isRaftMember ?? false
@@ -284,6 +284,7 @@ export class Broker extends Lifecycle {
       log,
       scope,
       engine: this.queues,
+      memory: this.memory,
       random: random.fork('hosts'),
       useJms: () => store.features.use(JMS),
     })
@@ -332,10 +333,18 @@ export class Broker extends Lifecycle {
       isOpenToAll: () => this.#isOpenToAll,
     })
     store.holders = this.holders
+    engine.listen({ serving: () => this.memory.loaded() })
     this.#followRetention(carrier, new DeletedUnread(core))
 
     // replicas get the tables in this order, and features start and stop in it
     this.register({ tables: [topics, policies.table, retained.starts.table, mappings, groups, offsets] })
+    this.register({
+      estimates: {
+        topics: () => topics.memoryBytes,
+        groups: () => groups.memoryBytes + offsets.memoryBytes,
+        consumers: () => clients.memoryBytes + locks.memoryBytes,
+      },
+    })
     this.register({ checkTables: () => refuseLostPolicies(store, policies) })
     this.register(
       this.tierState,
@@ -349,7 +358,7 @@ export class Broker extends Lifecycle {
     this.register(new ClientUpkeep({ ...core, pulls: this.pulls }), this.lateReaders, this.confirmations)
     this.register(this.lite, { holders: () => hostHolders(hosts, this.sizes) })
     this.register(this.history, { tables: [this.alerts, this.ownAlerts] }, this.producers, this.queues)
-    this.register(this.sessions, this.catalogue)
+    this.register(hosts, this.sessions, this.catalogue)
     for (const factory of parts.features) this.#added.set(factory, factory.create(this))
     // a new leader deletes topics, for which all other features must have started
     this.register(...this.#added.values(), this.deletions)

@@ -70,6 +70,7 @@ export const statuses: Readonly<Record<RefusalKind, StatusCode>> = {
   badRecord: 502,
   connectionLost: 502,
   busy: 503,
+  outOfMemory: 503,
   notWritable: 503,
   notLeader: 503,
   shuttingDown: 503,

@@ -41,13 +41,32 @@ export const processMetrics: readonly Metric<Reading>[] = [
     ({ lostLogLines }) => one(lostLogLines),
   ),
   gauge(
+    'ternmq_memory_used_bytes',
+    'Estimated memory of what clients make the process keep',
+    ['kind'],
+    ({ memory }) =>
+      Object.entries(memory?.heap.usage() ?? {}).flatMap(([kind, bytes]) => one(bytes, { kind })),
+  ),
+  gauge('ternmq_memory_limit_bytes', 'The part of memoryBytesMax for that', [], ({ memory }) =>
+    one(memory?.heap.limitBytes ?? 0),
+  ),
+  counter(
+    'ternmq_memory_refusals_total',
+    'New items that were refused for lack of that memory',
+    [],
+    ({ memory }) => one(memory?.heap.refusedCount ?? 0),
+  ),
+  gauge(
     'ternmq_connection_memory_bytes',
     'Memory for unfinished requests and unread responses',
     [],
     ({ memory }) => one(memory?.usedBytes ?? 0),
   ),
-  gauge('ternmq_connection_memory_limit_bytes', 'The setting connectionMemoryBytes', [], ({ memory }) =>
-    one(memory?.limitBytes ?? 0),
+  gauge(
+    'ternmq_connection_memory_limit_bytes',
+    'The limit of that memory: connectionMemoryBytes, or less',
+    [],
+    ({ memory }) => one(memory?.limitBytes ?? 0),
   ),
   counter(
     'ternmq_connection_memory_waits_total',

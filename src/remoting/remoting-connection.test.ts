@@ -294,7 +294,7 @@ describe('RemotingConnection with invalid input', () => {
   it('closes if the responses that wait exceed the memory budget', async () => {
     const budget = new ConnectionBudget(new VirtualClock(0), {
       ...CONNECTION_CAPS,
-      memoryBytesMax: 1_000_000,
+      memory: { bufferBytes: 1_000_000 },
     })
     const ends = await echoEnds({ budget, limits: { ...CONNECTION_LIMITS, unreadBytesMax: 100_000 } })
     respondTogether(ends, 190_000)

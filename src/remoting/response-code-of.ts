@@ -26,6 +26,7 @@ const responseCodes: Readonly<Record<ErrorKind, number>> = {
   badHandle: ResponseCode.ILLEGAL_OPERATION,
   tooLate: ResponseCode.ILLEGAL_OPERATION,
   busy: ResponseCode.SYSTEM_BUSY,
+  outOfMemory: ResponseCode.SYSTEM_ERROR,
   notWritable: ResponseCode.SERVICE_NOT_AVAILABLE,
   notMaster: ResponseCode.SLAVE_NOT_AVAILABLE,
   notLeader: ResponseCode.NOT_LEADER_FOR_QUEUE,

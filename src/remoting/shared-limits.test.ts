@@ -101,7 +101,7 @@ class Site {
       endOfTurn: (callback: () => void) => this.#endOfTurn.push(callback),
     }
     const { log } = this
-    const caps = { ...CONNECTION_CAPS, memoryBytesMax: LIMIT }
+    const caps = { ...CONNECTION_CAPS, memory: { bufferBytes: LIMIT } }
     this.budget = new ConnectionBudget(clock, caps, new Slabs(() => undefined))
     const dispatcher = new RequestDispatcher(log)
     dispatcher.addFast({

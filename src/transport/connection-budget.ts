@@ -1,8 +1,15 @@
 import { type Buffers, NEW_BUFFERS } from '../base/buffers.ts'
+import { lackOfMemory } from '../base/heap-budget.ts'
 import type { Clock } from '../base/host.ts'
 import { BufferPool } from './buffer-pool.ts'
-import { MemoryBudget } from './memory-budget.ts'
+import { MemoryBudget, type MemoryLimits } from './memory-budget.ts'
 import { TurnShare } from './turn-share.ts'
+
+/** The objects of an idle connection, with those of Node.js. */
+export const CONNECTION_BYTES = { plain: 4096, tls: 24_576 } as const
+
+/** So many connections of a port need no room in the memory budget, so that operators can always connect. */
+const FEW_CONNECTIONS = 64
 
 /** Limits for the connections of a process. */
 export interface ConnectionCaps {
@@ -14,8 +21,7 @@ export interface ConnectionCaps {
    * once.
    */
   readonly perSecondMax: number
-  /** Maximum memory for unfinished requests and unread responses. Default: `CONNECTION_MEMORY_BYTES`. */
-  readonly memoryBytesMax?: number
+  readonly memory?: MemoryLimits
 }
 
 /**
@@ -51,7 +57,7 @@ export class ConnectionBudget {
   #filledMs: number
 
   constructor(clock: Clock, caps: ConnectionCaps = CONNECTION_CAPS, buffers: Buffers = NEW_BUFFERS) {
-    this.memory = new MemoryBudget(clock, caps.memoryBytesMax)
+    this.memory = new MemoryBudget(clock, caps.memory)
     this.time = new TurnShare(clock)
     this.buffers = buffers
     this.pool = new BufferPool(buffers)
@@ -67,13 +73,17 @@ export class ConnectionBudget {
 
   /**
    * Counts a new connection.
+   * @param servedCount the open connections of its gateway
    * @returns the reason to reject it, or undefined. An accepted one must be released later.
    */
-  admit(address: string): string | undefined {
+  admit(address: string, servedCount = 0): string | undefined {
     const { totalMax, perAddressMax, perSecondMax } = this.#caps
     if (this.#count >= totalMax) return `limit of ${totalMax} connections reached`
     const ofAddress = this.#byAddress.get(address) ?? 0
     if (ofAddress >= perAddressMax) return `limit of ${perAddressMax} connections from ${address} reached`
+    const ownBytes = Math.min(ofAddress, servedCount) * CONNECTION_BYTES.plain
+    if (servedCount >= FEW_CONNECTIONS && !this.memory.heap.hasRoom('connections', ownBytes))
+      return lackOfMemory('connections')
     this.#fill()
     if (this.#tokens < 1) return `limit of ${perSecondMax} new connections per second reached`
     this.#tokens--

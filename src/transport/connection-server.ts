@@ -2,7 +2,7 @@ import type { Clock, Connection, Endpoint, Listener, Logger, Net, Timer } from '
 import { SparseLog } from '../base/sparse-log.ts'
 import { StepRunner, type Steps } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
-import { ConnectionBudget } from './connection-budget.ts'
+import { CONNECTION_BYTES, ConnectionBudget } from './connection-budget.ts'
 import type { PeerConnection } from './peer-connection.ts'
 import { PEER_LIMITS, type PeerLimits, type PeerLink, type PeerParts } from './peer-link.ts'
 
@@ -112,7 +112,7 @@ export class ConnectionServer<Served extends PeerConnection> {
   /** Serves a connection. It may have arrived at another port. */
   accept(connection: Connection): void {
     const { host } = connection.remote
-    const refusal = this.#budget.admit(host)
+    const refusal = this.#budget.admit(host, this.connections.size)
     if (refusal !== undefined) {
       this.#parts.log.warn(
         { peer: connection.remote, reason: refusal },
@@ -122,7 +122,11 @@ export class ConnectionServer<Served extends PeerConnection> {
       return
     }
     const id = this.#budget.nextId()
+    const { heap } = this.#budget.memory
+    const bytes = CONNECTION_BYTES[connection.tls ? 'tls' : 'plain']
+    heap.count('connections', bytes)
     const onClosed = (): void => {
+      heap.count('connections', -bytes)
       this.#budget.release(host)
       const closed = this.connections.get(id)
       this.connections.delete(id)

@@ -1,4 +1,5 @@
 import type { Buffers } from '../base/buffers.ts'
+import { Charge, type MemoryKind } from '../base/heap-budget.ts'
 import { type Claim, type MemoryBudget, type MemoryHolder, SMALL_ITEM_BYTES } from './memory-budget.ts'
 
 /** What an account needs of its connection. */
@@ -20,6 +21,7 @@ export class MemoryAccount implements MemoryHolder {
   readonly response: Room
   readonly budget: MemoryBudget
   readonly #owner: AccountOwner
+  #charges: Map<MemoryKind, Charge> | undefined
   #isClosed = false
 
   constructor(budget: MemoryBudget, owner: AccountOwner) {
@@ -53,8 +55,19 @@ export class MemoryAccount implements MemoryHolder {
     this.budget.count(bytes)
   }
 
+  chargeOf(kind: MemoryKind): Charge {
+    this.#charges ??= new Map()
+    const known = this.#charges.get(kind)
+    if (known) return known
+    const charge = new Charge(this.budget.heap, kind)
+    this.#charges.set(kind, charge)
+    if (this.#isClosed) charge.close()
+    return charge
+  }
+
   /** Nothing is counted from now on. */
   close(): void {
+    for (const charge of this.#charges?.values() ?? []) charge.close()
     this.count(-this.heldBytes)
     this.#isClosed = true
     this.request.leave()

@@ -1,7 +1,46 @@
+import { HeapBudget } from '../base/heap-budget.ts'
 import type { Clock, Timer } from '../base/host.ts'
 
-/** Default limit. With the store and the program, it fits into a container of 512 MB. */
-export const CONNECTION_MEMORY_BYTES = 128 * 1024 * 1024
+const MIB = 1024 * 1024
+
+/** Without a limit for the process, only the buffers of connections have one. */
+const DEFAULT_LIMITS: MemoryLimits = { bufferBytes: 128 * MIB }
+
+/** Node.js, the code, and buffers whose size no client controls. */
+const PROGRAM_BYTES = 64 * MIB
+
+/** The least for buffers, which must hold the largest requests, and for objects. */
+const [BUFFER_BYTES_MIN, OBJECT_BYTES_MIN] = [64 * MIB, 32 * MIB]
+
+/** V8 spends most of its time on garbage collections if more of its heap is in use. */
+export const HEAP_PART = 0.7
+
+export interface MemoryLimits {
+  /** For unfinished requests and unread responses. */
+  readonly bufferBytes: number
+  /** See `HeapBudget`. */
+  readonly objectBytes?: number
+}
+
+/** The sizes from which the limits follow. */
+interface MemorySizes {
+  /** The setting `memoryBytesMax`. */
+  readonly processBytes: number
+  readonly heapBytesMax: number
+  /** The store's caches. */
+  readonly cacheBytes: number
+  /** The setting `connectionMemoryBytes`. */
+  readonly bufferBytesMax: number
+}
+
+/** Divides the memory of a process. Objects get half of the rest, because their garbage needs room too. */
+export function memoryLimitsOf(sizes: MemorySizes): Required<MemoryLimits> {
+  const { bufferBytesMax, cacheBytes, heapBytesMax, processBytes } = sizes
+  const bufferBytes = Math.floor(Math.min(bufferBytesMax, Math.max(processBytes / 4, BUFFER_BYTES_MIN)))
+  const restBytes = processBytes - PROGRAM_BYTES - cacheBytes - bufferBytes
+  const objectBytes = Math.min(restBytes / 2, heapBytesMax * HEAP_PART)
+  return { bufferBytes, objectBytes: Math.floor(Math.max(objectBytes, OBJECT_BYTES_MIN)) }
+}
 
 /** A request or a message up to this size never waits for memory. */
 export const SMALL_ITEM_BYTES = 64 * 1024
@@ -39,7 +78,8 @@ export interface Claim {
 }
 
 /**
- * Limits the memory of all connections of a process: unfinished requests and unread responses.
+ * Limits the memory that the clients of a process can take. `heap` is for the objects that they make it keep. The rest
+ * of this class, and `limitBytes`, is for the buffers of connections: unfinished requests and unread responses.
  *
  * - Above a quarter of the limit, memory is scarce. Connections with unread responses pause.
  * - A large request or response claims its whole size, and waits until that fits into three
@@ -48,6 +88,7 @@ export interface Claim {
  * - Above the limit, the connections that hold most are closed.
  */
 export class MemoryBudget {
+  readonly heap: HeapBudget
   readonly limitBytes: number
   usedBytes = 0
   /** Number of connections that were closed to free memory. */
@@ -66,9 +107,10 @@ export class MemoryBudget {
   #isScheduled = false
   #timer: Timer | undefined
 
-  constructor(clock: Clock, limitBytes: number = CONNECTION_MEMORY_BYTES) {
+  constructor(clock: Clock, { bufferBytes, objectBytes }: MemoryLimits = DEFAULT_LIMITS) {
     this.#clock = clock
-    this.limitBytes = limitBytes
+    this.heap = new HeapBudget(objectBytes)
+    this.limitBytes = bufferBytes
   }
 
   get isScarce(): boolean {

@@ -1,5 +1,6 @@
 import { type Buffers, NEW_BUFFERS } from '../base/buffers.ts'
 import { messageOf } from '../base/errors.ts'
+import { Charge, HeapBudget, type MemoryKind } from '../base/heap-budget.ts'
 import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
 import type { WaitingPeer } from '../base/peer.ts'
 import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../base/proxy-signature.ts'
@@ -221,9 +222,14 @@ export abstract class PeerConnection implements WaitingPeer {
     return this.#account?.heldBytes ?? 0
   }
 
-  /** Counts other memory that the peer has caused, or with a negative number, its end. */
+  /** Counts other memory of a request or response, or with a negative number, its end. */
   countMemory(bytes: number): void {
     this.#account?.count(bytes)
+  }
+
+  /** For what outlasts its request, such as a consumer. It ends with the connection at the latest. */
+  chargeOf(kind: MemoryKind): Charge {
+    return this.#account?.chargeOf(kind) ?? new Charge(new HeapBudget(), kind)
   }
 
   /** Calls `handleNext` now or soon, for a request that has become complete without new data. */

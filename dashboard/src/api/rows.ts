@@ -20,6 +20,8 @@ export interface BrokerRow {
   readonly outTotal: Maybe<number>
   readonly atMs: Maybe<number>
   readonly diskPercent: Maybe<number>
+  readonly memoryPercent: Maybe<number>
+  readonly memoryUse: Maybe<string>
   readonly diskFreeBytes: Maybe<number>
   readonly startedMs: Maybe<number>
   readonly connections: Maybe<number>

@@ -23,6 +23,9 @@ import { isLacking, type Survey, unlessRefused } from './survey.ts'
 /** A replica is behind if it lacks a message of this age, even if its master still calls it in sync. */
 const REPLICA_BEHIND_MS = 10_000
 
+/** The client that has most is refused a little above this use of the memory budget. */
+const MEMORY_PERCENT = 75
+
 /** The problems of brokers and of their replication. */
 export async function brokerProblems(survey: Survey, brokers: readonly BrokerSummary[]): Promise<Problem[]> {
   const led = new Set(brokers.filter(({ isMaster, isUp }) => isMaster && isUp).map(({ group }) => group))
@@ -153,13 +156,26 @@ export function tierProblems(summary: BrokerSummary, lagLimitMs?: number): Probl
   return problems
 }
 
-/** A slow disk and a wrong clock, which only a comparison with other replicas shows. */
+/** Scarce memory, and a slow disk or a wrong clock, which only a comparison with other replicas shows. */
 export function machineProblems(summary: BrokerSummary): Problem[] {
   const { address, group, info } = summary
   const about = { severity: 'warning', broker: group.brokerName, address, command: ternmq('doctor') } as const
   const member = group.raft?.members.find(({ name }) => name === summary.member)
   const aheadMs = Number(info?.get('clockAheadMs') ?? 0)
+  const percent = Number(info?.get('memoryPercent') ?? 0)
   const problems: Problem[] = []
+  if (percent >= MEMORY_PERCENT) {
+    const finding = `${nameOf(summary)} uses ${percent} % of the memory that memoryBytesMax leaves for its clients: ${info?.get('memoryUse')}.`
+    const severity = percent > 100 ? 'critical' : 'warning'
+    problems.push({
+      ...about,
+      severity,
+      kind: 'memory',
+      count: percent,
+      finding,
+      command: ternmq('broker', 'summary'),
+    })
+  }
   if (member && hasSlowDisk(member)) {
     const finding = `${nameOf(summary)} has a slow disk: a sync takes ${Math.round(member.syncMs ?? 0)} ms.`
     problems.push({ ...about, kind: 'slowDisk', finding })

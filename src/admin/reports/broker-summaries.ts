@@ -172,6 +172,8 @@ function infoCells(info: ReadonlyMap<string, string>, { atMs, isMaster }: Broker
     inTotal: isMaster ? numberOf('msgPutTotalTodayNow') : undefined,
     outTotal: numberOf('msgGetTotalTodayNow'),
     atMs,
+    memoryPercent: numberOf('memoryPercent'),
+    memoryUse: info.get('memoryUse'),
     diskPercent: diskPercentOf(info),
     diskFreeBytes: freeBytesOf(info.get('commitLogDirCapacity')),
     connections: isTernmq ? (sumOf(clients.map(([, count]) => Number(count))) ?? 0) : undefined,

@@ -14,6 +14,7 @@ export const problemKinds = [
   'brokerClosed',
   'namesrvDown',
   'disk',
+  'memory',
   'stuck',
   'noMembers',
   'unsubscribed',

@@ -22,18 +22,23 @@ import { JsonOnly, type Row, table, type Value, type Verb, type VerbContext, ver
 import { choice } from './topic-verbs.ts'
 
 const brokerSummary = verb('broker', 'summary', {
-  about: 'show role, rates and disk of all brokers, also of slaves and members that are down',
+  about: 'show role, rates, disk and memory of all brokers, also of slaves and members that are down',
   options: choice,
   async run(context, input) {
     const survey = new Survey(context)
     const rows = (await brokerSummaries(survey, input)).map((broker) => brokerRow(survey, broker))
     const columns = ['broker', 'id', 'address', 'role', 'product', 'version']
+    const figures = ['inPerSecond', 'outPerSecond', 'diskPercent', 'memoryPercent', 'connections']
+    // the use by kind is a long text, which matters only when memory gets scarce
+    const isScarce = rows.some(({ memoryPercent }) => Number(memoryPercent) >= 50)
     return {
-      ...table(rows, [...columns, 'inPerSecond', 'outPerSecond', 'diskPercent', 'connections', 'problem']),
+      ...table(rows, [...columns, ...figures, ...(isScarce ? ['memoryUse'] : []), 'problem']),
       shown: {
         inPerSecond: { heading: 'in/s' },
         outPerSecond: { heading: 'out/s' },
         diskPercent: { heading: 'disk', text: (percent: Value) => `${percent} %` },
+        memoryPercent: { heading: 'memory', text: (percent: Value) => `${percent} %` },
+        memoryUse: { heading: 'used by' },
         connections: { heading: 'clients' },
       },
       spare: ['version', 'product', 'connections', 'id'],

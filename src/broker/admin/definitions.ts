@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import { forEachInSteps, forPartsInSteps, runToEnd, type Steps } from '../../base/steps.ts'
 import type { ChangeScope } from '../../protocol/model/change-scope.ts'
 import type { Layout } from '../../protocol/model/layout.ts'
@@ -7,8 +8,8 @@ import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { Catalogue } from '../catalogue/catalogue.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'
-import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
+import { GROUP_BYTES, type SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
+import { memoryBytesOf, type TopicTable } from '../metadata/topic-table.ts'
 import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { TopicRetention, TopicState } from '../retention/topic-retention.ts'
 import type { Deletions } from './deletions.ts'
@@ -26,6 +27,7 @@ interface Broker {
   readonly claims: GroupClaims
   readonly deletions: Deletions
   readonly groups: SubscriptionGroupTable
+  readonly memory: HeapBudget
   readonly policies: TopicPolicies
   readonly topicRetention: TopicRetention
   readonly topics: TopicTable
@@ -71,10 +73,12 @@ export class Definitions {
     if (held) return held.then(() => runToEnd(this.puttingTopics(edits, scope, untilMs)))
     const { shared } = this
     const [own, common] = yield* splitting(edits, shared?.view)
+    const admitted = admitting(this.#broker.memory)
+    yield* forEachInSteps(own, (edit) => admitted(edit).next(this.#broker.topicRetention.stateOf(edit.name)))
     yield* forPartsInSteps(own, (part) =>
       this.writeTopics(part.map(({ name, next }) => next(this.#broker.topicRetention.stateOf(name)))),
     )
-    return common.length > 0 ? shared?.topics.put(common, scope, untilMs) : undefined
+    return common.length > 0 ? shared?.topics.put(common.map(admitted), scope, untilMs) : undefined
   }
 
   /** Sets the settings of a topic, and this group's queues or those of a layout. */
@@ -137,6 +141,8 @@ export class Definitions {
     if (held) return held.then(() => runToEnd(this.puttingGroups(edits)))
     const [{ groups }, shared] = [this.#broker, this.shared?.groups]
     const [own, common] = yield* splitting(edits, shared)
+    const newCount = edits.filter(({ name }) => !groups.get(name)).length
+    if (newCount > 0) this.#broker.memory.admit('groups', newCount * GROUP_BYTES)
     yield* forEachInSteps(own, ({ name, next }) => groups.put(next(groups.get(name))))
     return common.length > 0 ? shared?.put(common) : undefined
   }
@@ -160,6 +166,25 @@ export class Definitions {
     claims.refuseChange(name, 'delete')
     return shared?.delete(name, isOffsetsToo, scope)
   }
+}
+
+/** Makes edits throw MqError outOfMemory unless there is room for all that they add together. */
+function admitting(memory: HeapBudget): (edit: TopicEdit) => TopicEdit {
+  // the catalogue can repeat an edit
+  const added = new Map<string, number>()
+  let sum = 0
+  return (edit) => ({
+    ...edit,
+    next: (state) => {
+      const next = edit.next(state)
+      const bytes = memoryBytesOf(next.config) - (state.config ? memoryBytesOf(state.config) : 0)
+      if (bytes <= 0) return next
+      sum += bytes - (added.get(edit.name) ?? 0)
+      added.set(edit.name, bytes)
+      memory.admit('topics', sum)
+      return next
+    },
+  })
 }
 
 function* splitting<Edit extends { readonly name: string }>(

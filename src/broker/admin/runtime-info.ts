@@ -47,6 +47,7 @@ export function storeInfo(broker: Broker): Map<string, string> {
   return new Map([
     ...disk(broker),
     ...holders(broker),
+    ...memoryInfo(broker),
     ...refusal(broker.refusal),
     ...repairs(broker.store, broker.host),
     ...tier(broker),
@@ -253,6 +254,18 @@ function holders(broker: Broker, text = broker.holders.text): Pairs {
   const { refusal: reason, store } = broker
   const isFilling = reason !== undefined || store.diskUsedRatio() >= store.settings.retention.maxUsedRatio
   return isFilling && text !== '' ? [['diskHolders', text]] : []
+}
+
+/** For TernMQ's own tools. */
+export function memoryInfo({ memory }: Broker): Pairs {
+  const kinds = Object.entries(memory.usage()).filter(([, bytes]) => bytes > 0)
+  const texts = kinds
+    .sort((one, other) => other[1] - one[1])
+    .map(([kind, bytes]) => `${kind} ${bytesText(bytes)}`)
+  return [
+    ['memoryPercent', String(memory.percent)],
+    ['memoryUse', texts.join(', ')],
+  ]
 }
 
 function disk({ host, store }: Broker): Pairs {

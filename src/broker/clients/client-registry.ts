@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { HeapBudget } from '../../base/heap-budget.ts'
 import { forEachInSteps, type Steps } from '../../base/steps.ts'
 import type { ConsumerData, HeartbeatData } from '../../protocol/body/heartbeat-data.ts'
 import type { ListedClient } from '../../protocol/model/listed-client.ts'
@@ -19,6 +20,9 @@ export const CLIENT_MS_MAX = 120_000
  */
 const GROUPS_PER_CONNECTION_MAX = 10_000
 const SUBSCRIPTIONS_LENGTH_MAX = 16 * 1024 * 1024
+
+/** Estimates for the memory budget. A subscription counts as 64 more characters. */
+const [MEMBER_BYTES, CHARACTER_BYTES] = [1024, 4]
 
 /** Maximum length of names of groups and clients. */
 const NAME_LENGTH_MAX = 1024
@@ -73,7 +77,14 @@ export class ClientRegistry {
   readonly #producersById = new Map<string, Client>()
   readonly #sources = new Set<() => Iterable<ListedClient>>()
   /** Groups by connection, so that closing a connection does not require a search. */
-  readonly #memberships = new Map<number, Membership>();
+  readonly #memberships = new Map<number, Membership>()
+  readonly #memory: HeapBudget
+  /** An estimate of all memberships. */
+  memoryBytes = 0
+
+  constructor(memory: HeapBudget = new HeapBudget()) {
+    this.#memory = memory
+  }
 
   /**
    * Handles a heartbeat.
@@ -122,14 +133,14 @@ export class ClientRegistry {
   /** Called when a consumer unregisters from a group. */
   unregisterConsumer(group: string, connectionId: number): void {
     const membership = this.#memberships.get(connectionId)
-    if (membership) forget(membership, group)
+    if (membership) this.#forget(membership, group)
     const member = this.#consumerGroups.get(group)?.member(connectionId)
     if (member) this.onUnregister(group, member.clientId)
     this.#removeConsumer(group, connectionId)
   }
 
   unregisterProducer(group: string, connectionId: number): void {
-    this.#memberships.get(connectionId)?.producers.delete(group)
+    if (this.#memberships.get(connectionId)?.producers.delete(group)) this.memoryBytes -= MEMBER_BYTES
     this.#removeProducer(group, connectionId)
   }
 
@@ -138,6 +149,7 @@ export class ClientRegistry {
     const membership = this.#memberships.get(connectionId)
     if (!membership) return
     this.#memberships.delete(connectionId)
+    this.memoryBytes -= bytesOf(membership)
     for (const group of membership.consumers.keys()) this.#removeConsumer(group, connectionId)
     for (const group of membership.producers) this.#removeProducer(group, connectionId)
   }
@@ -252,7 +264,7 @@ export class ClientRegistry {
     if (this.#consumerGroups.get(groupName)?.isManaged) return
     // the group and the membership change in one step, so that they agree if the client expires
     const membership = this.#membershipOf(client.connectionId)
-    if (!isWithoutSubscriptions || !membership.consumers.has(groupName)) remember(membership, consumer)
+    if (!isWithoutSubscriptions || !membership.consumers.has(groupName)) this.#remember(membership, consumer)
     const group = this.#consumerGroups.get(groupName) ?? new ConsumerGroup(consumer, this.hasRelays)
     this.#consumerGroups.set(groupName, group)
     const isNew = group.heartbeat(client, declaration, nowMs)
@@ -264,6 +276,7 @@ export class ClientRegistry {
   #produces(group: string, client: Client, nowMs: number): void {
     const membership = this.#membershipOf(client.connectionId)
     checkRoom(membership, group)
+    if (!membership.producers.has(group)) this.#grow(MEMBER_BYTES)
     const producers = this.#producerGroups.get(group) ?? new Map<number, Producer>()
     this.#producerGroups.set(group, producers.set(client.connectionId, { client, heartbeatMs: nowMs }))
     membership.producers.add(group)
@@ -299,28 +312,41 @@ export class ClientRegistry {
       this.#producersById.delete(client.clientId)
     if (producers?.size === 0) this.#producerGroups.delete(name)
   }
-}
 
-/** @throws MqError busy */
-function remember(membership: Membership, { groupName, subscriptionDataSet }: ConsumerData): void {
-  checkRoom(membership, groupName)
-  let length = 0
-  for (const { topic, subString, tagsSet } of subscriptionDataSet) {
-    length += topic.length + subString.length + tagsSet.length * 32
+  /** @throws MqError busy, outOfMemory */
+  #remember(membership: Membership, { groupName, subscriptionDataSet }: ConsumerData): void {
+    checkRoom(membership, groupName)
+    let length = 0
+    for (const { topic, subString, tagsSet } of subscriptionDataSet) {
+      length += 64 + topic.length + subString.length + tagsSet.length * 32
+    }
+    const before = membership.consumers.get(groupName)
+    const total = membership.length - (before ?? 0) + length
+    if (total > SUBSCRIPTIONS_LENGTH_MAX)
+      throw new MqError(
+        'busy',
+        `the subscriptions of a connection may have at most ${SUBSCRIPTIONS_LENGTH_MAX} characters, got ${total}`,
+      )
+    this.#grow((total - membership.length) * CHARACTER_BYTES + (before === undefined ? MEMBER_BYTES : 0))
+    membership.length = total
+    membership.consumers.set(groupName, length)
   }
-  const total = membership.length - (membership.consumers.get(groupName) ?? 0) + length
-  if (total > SUBSCRIPTIONS_LENGTH_MAX)
-    throw new MqError(
-      'busy',
-      `the subscriptions of a connection may have at most ${SUBSCRIPTIONS_LENGTH_MAX} characters, got ${total}`,
-    )
-  membership.length = total
-  membership.consumers.set(groupName, length)
+
+  #forget(membership: Membership, group: string): void {
+    const before = bytesOf(membership)
+    membership.length -= membership.consumers.get(group) ?? 0
+    membership.consumers.delete(group)
+    this.memoryBytes += bytesOf(membership) - before
+  }
+
+  #grow(bytes: number): void {
+    if (bytes > 0) this.#memory.admit('consumers', bytes, { isTransient: true })
+    this.memoryBytes += bytes
+  }
 }
 
-function forget(membership: Membership, group: string): void {
-  membership.length -= membership.consumers.get(group) ?? 0
-  membership.consumers.delete(group)
+function bytesOf({ consumers, length, producers }: Membership): number {
+  return (consumers.size + producers.size) * MEMBER_BYTES + length * CHARACTER_BYTES
 }
 
 /** @throws MqError busy, invalidParameter */

@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
+import type { Estimates } from '../../base/heap-budget.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Turn } from '../../base/turn.ts'
@@ -25,6 +26,9 @@ import { type FirstMessage, PendingFirst, StoredFirst, type UniqueKeyPlace } fro
  */
 const SEGMENT_BYTES = 64 * 1024 * 1024
 
+/** An estimate for the memory budget. */
+const KEY_BYTES = 100
+
 /** Minimum number of segments for the window and for `dedupKeysMax` keys. */
 const SEGMENTS = 8
 
@@ -38,6 +42,7 @@ const SWEEP_MS_MAX = 60_000
  * Because hashes can collide, the key is compared with that of the stored message.
  */
 export class Deduplication implements BrokerFeature {
+  readonly estimates: Estimates = { producers: () => this.count * KEY_BYTES }
   /** Messages that were not stored because they repeated an earlier one. */
   repeatedCount = 0
   readonly #settings: BrokerSettings

@@ -1,4 +1,5 @@
 import { isTempTopicKey } from '../../protocol/jms/destination.ts'
+import { bindingBytesOf } from './estimates.ts'
 import { type HostExchanges, refuseDefault } from './host-exchanges.ts'
 import type { HostQueues } from './host-queues.ts'
 import type { HostState } from './host-state.ts'
@@ -47,11 +48,13 @@ export class HostBindings {
   add(binding: Binding, actor: Actor): boolean {
     const row = checkedRow(binding)
     const source = this.#exchanges.get(binding.source)
-    if (binding.kind === 'queue') this.#queues.get(binding.destination, actor)
-    else this.#exchanges.get(binding.destination)
+    const queue = binding.kind === 'queue' ? this.#queues.get(binding.destination, actor) : undefined
+    if (!queue) this.#exchanges.get(binding.destination)
     routingOf(source).checkBinding?.(binding)
     if (this.#state.graph.find(row)) return false
     this.#admit(binding, actor)
+    const requester = { user: actor.user, isTransient: queue?.shape.lifetime === 'connection' }
+    this.#state.parts.memory.admit('bindings', bindingBytesOf(binding.key, row[4]), requester)
     if (FILTER_ARGUMENTS.some((name) => name in binding.arguments)) this.#state.parts.useJms()
     this.#state.record(['+binding', row])
     return true

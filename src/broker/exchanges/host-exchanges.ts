@@ -1,4 +1,5 @@
 import { pushAll } from '../../base/lists.ts'
+import { exchangeBytesOf } from './estimates.ts'
 import type { HostState } from './host-state.ts'
 import { type AppliedPolicies, DELAYED_TYPE, type ExchangeDefinition } from './model/definitions.ts'
 import { HostError, titleOf, unmet } from './model/host-error.ts'
@@ -43,7 +44,7 @@ export class HostExchanges {
   }
 
   /** @returns whether it is new */
-  declare(given: ExchangeDefinition): boolean {
+  declare(given: ExchangeDefinition, user?: string): boolean {
     const { isAutoDelete, isDurable, isInternal, name, type } = given
     const { extension, log } = this.#state.parts
     if (type === DELAYED_TYPE && !extension()) throw unmet(`unknown exchange type '${type}'`)
@@ -61,7 +62,9 @@ export class HostExchanges {
     checkExchangeArgument(this.#titleOf(name), given.arguments, 'alternate-exchange')
     routing.checkArguments?.(given.arguments)
     const table = tableOf(storedText(given.arguments))
-    this.#state.record(['+exchange', { name, type, isDurable, isAutoDelete, isInternal, arguments: table }])
+    const exchange = { name, type, isDurable, isAutoDelete, isInternal, arguments: table }
+    this.#state.parts.memory.admit('definitions', exchangeBytesOf(exchange), { user })
+    this.#state.record(['+exchange', exchange])
     const used = [
       'alternate-exchange',
       type === DELAYED_TYPE && 'x-delayed-type',

@@ -1,3 +1,4 @@
+import { policyBytesOf } from './estimates.ts'
 import type { HostState } from './host-state.ts'
 import type { PolicyKind } from './model/change.ts'
 import type { Policy } from './model/definitions.ts'
@@ -31,6 +32,7 @@ export class HostPolicies {
     checkPolicy(this.#kind, policy)
     if (hasJmsSetting(definition)) this.#state.parts.useJms()
     const isNew = !this.find(name)
+    if (isNew) this.#state.parts.memory.admit('definitions', policyBytesOf(policy))
     this.#state.record(['+policy', this.#kind, policy])
     this.#changed()
     const settings = inertSettings(definition)

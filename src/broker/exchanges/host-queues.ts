@@ -1,6 +1,7 @@
 import { forEachInSteps } from '../../base/steps.ts'
 import type { Queue, QueueShape } from '../queues/model/queue.ts'
 import type { QueueStatus } from '../queues/model/queue-counts.ts'
+import { queueBytesOf } from '../queues/model/queue-state.ts'
 import type { Receiver, Subscription, Taker } from '../queues/model/receiver.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import type { HostState } from './host-state.ts'
@@ -86,7 +87,12 @@ export class HostQueues {
       throw unmet(`Cannot declare a server-named queue for type rabbit_${declaration.type}_queue`)
     const name = given.name || newName || this.newName()
     const queue = this.find(name)
-    if (!queue) return this.#create(name, declaration, actor, this.#state.limitOf('max-queues'))
+    if (!queue) {
+      const bytes = queueBytesOf(name, { details: storedText(declaration.arguments) })
+      const requester = { user: actor.user, isTransient: declaration.isExclusive }
+      this.#state.parts.memory.admit('definitions', bytes, requester)
+      return this.#create(name, declaration, actor, this.#state.limitOf('max-queues'))
+    }
     this.#owners.check(queue, actor, declaration.isExclusive)
     checkSameQueue(this.#titleOf(name), declaration, queue.shape)
     this.#engine.touch(queue)

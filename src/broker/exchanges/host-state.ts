@@ -1,8 +1,10 @@
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock, Logger, Random } from '../../base/host.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
+import { bindingBytesOf, exchangeBytesOf, HOST_BYTES, policyBytesOf } from './estimates.ts'
 import type { MessageFormats } from './message-formats.ts'
-import type { Change } from './model/change.ts'
-import type { ExchangeDefinition, HostSettings } from './model/definitions.ts'
+import type { Change, PolicyKind } from './model/change.ts'
+import type { ExchangeDefinition, HostSettings, Policy } from './model/definitions.ts'
 import { HostError } from './model/host-error.ts'
 import type { HostExtension } from './model/host-extension.ts'
 import { isEqual, NO_FIELDS } from './model/table.ts'
@@ -38,6 +40,9 @@ const BUILT_IN: readonly ExchangeDefinition[] = Object.entries({
 /** What all virtual hosts share. */
 export interface HostParts {
   readonly engine: QueueEngine
+  readonly memory: HeapBudget
+  /** Estimates for all hosts, without their queues. */
+  readonly bytes: { definitions: number; bindings: number }
   readonly formats: MessageFormats
   readonly rates: QueueRates
   readonly clock: Clock
@@ -63,14 +68,17 @@ export class HostState {
   id = ''
   /** Set when the host is deleted, or when the engine loads its state again. */
   isVoid = false
+  #bytes = 0
 
   constructor(name: string, parts: HostParts) {
     this.name = name
     this.parts = parts
     this.rules = new RuleBook(parts.log)
-    this.graph = new BindingGraph((link, isAdded) =>
-      parts.extension()?.bindingChanged(name, bindingOf(link), isAdded),
-    )
+    this.graph = new BindingGraph((link, isAdded) => {
+      parts.bytes.bindings += (isAdded ? 1 : -1) * bindingBytesOf(link.key, link.argumentsText)
+      parts.extension()?.bindingChanged(name, bindingOf(link), isAdded)
+    })
+    this.#count(HOST_BYTES)
   }
 
   /** Whether it has only what each new host has. */
@@ -109,14 +117,17 @@ export class HostState {
         break
       case '-host':
         graph.remove(graph.all())
+        this.#count(-this.#bytes)
         this.isVoid = true
         break
       case '+exchange':
+        this.#count(exchangeBytesOf(change[1]) - exchangeBytesOf(this.#exchanges.get(change[1].name)))
         this.#exchanges.set(change[1].name, change[1])
         break
       case '-exchange':
         graph.removeFrom(change[1])
         graph.remove(graph.to('exchange', change[1]))
+        this.#count(-exchangeBytesOf(this.#exchanges.get(change[1])))
         this.#exchanges.delete(change[1])
         break
       case '-queue':
@@ -130,8 +141,8 @@ export class HostState {
         break
       case '+policy':
       case '-policy':
-        if (change[0] === '+policy') rules.lists[change[1]].put(change[2])
-        else rules.lists[change[1]].delete(change[2])
+        if (change[0] === '+policy') this.#setPolicy(change[1], change[2].name, change[2])
+        else this.#setPolicy(change[1], change[2], undefined)
         rules.refresh()
         this.parts.engine.refreshRules()
     }
@@ -149,5 +160,17 @@ export class HostState {
     for (const exchange of this.#exchanges.values())
       if (!BUILT_IN.includes(exchange)) yield ['+exchange', exchange]
     for (const link of this.graph.all()) yield ['+binding', rowOf(link)]
+  }
+
+  #setPolicy(kind: PolicyKind, name: string, policy: Policy | undefined): void {
+    const list = this.rules.lists[kind]
+    this.#count(policyBytesOf(policy) - policyBytesOf(list.find(name)))
+    if (policy) list.put(policy)
+    else list.delete(name)
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes
+    this.parts.bytes.definitions += bytes
   }
 }

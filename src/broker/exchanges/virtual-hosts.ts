@@ -1,4 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
+import type { Estimates } from '../../base/heap-budget.ts'
 import type { Clock, Logger, Random } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
@@ -8,6 +9,7 @@ import type { Queue } from '../queues/model/queue.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { routeDeadLetter } from './dead-letters.ts'
 import { DirectReplies } from './direct-replies.ts'
+import { HOST_BYTES } from './estimates.ts'
 import { DEFAULT_SETTINGS, type HostParts, HostState } from './host-state.ts'
 import { MessageFormats } from './message-formats.ts'
 import type { Change } from './model/change.ts'
@@ -23,7 +25,7 @@ import { VirtualHost } from './virtual-host.ts'
 /** Marks the changes of virtual hosts in the engine's journal. */
 const DEFINITION_KIND = 1
 
-interface HostsParts extends Pick<HostParts, 'useJms'> {
+interface HostsParts extends Pick<HostParts, 'memory' | 'useJms'> {
   readonly engine: QueueEngine
   readonly clock: Clock
   readonly log: Logger
@@ -34,6 +36,10 @@ interface HostsParts extends Pick<HostParts, 'useJms'> {
 /** The virtual hosts of this broker group, and their link to the queue engine. See docs/internals/exchanges.md. */
 export class VirtualHosts {
   readonly formats = new MessageFormats()
+  readonly estimates: Estimates = {
+    definitions: () => this.#parts.engine.state.memoryBytes + this.#parts.bytes.definitions,
+    bindings: () => this.#parts.bytes.bindings,
+  }
   readonly rates: QueueRates
   readonly replies: DirectReplies
   extension: HostExtension | undefined
@@ -56,6 +62,7 @@ export class VirtualHosts {
     })
     this.#parts = {
       ...parts,
+      bytes: { definitions: 0, bindings: 0 },
       formats: this.formats,
       rates: this.rates,
       log: new SparseLog(parts.log, parts.clock),
@@ -114,6 +121,11 @@ export class VirtualHosts {
     checkHost(name, settings)
     if (!isEqual(settings, { ...host?.settings })) this.#parts.record(name, ['+host', settings])
     return !host
+  }
+
+  /** Called before a client creates a host. @throws MqError outOfMemory */
+  admitNew(): void {
+    this.#parts.memory.admit('definitions', HOST_BYTES)
   }
 
   /** Follows an entry of the catalogue that places a host here. */
@@ -184,6 +196,7 @@ export class VirtualHosts {
   #clear(): void {
     for (const { state } of this.#hosts.values()) state.isVoid = true
     this.#hosts.clear()
+    Object.assign(this.#parts.bytes, { definitions: 0, bindings: 0 })
     this.rates.clear()
     this.#ensure(DEFAULT_HOST)
   }

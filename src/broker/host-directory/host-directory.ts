@@ -83,6 +83,7 @@ export class HostDirectory {
   put(name: string, edit: SettingsEdit, group?: string): boolean | Promise<boolean> {
     const { catalogue, hosts } = this.#parts
     const isAway = group !== undefined && group !== catalogue.group
+    if (!this.has(name)) hosts.admitNew()
     if (this.#isOwn(name)) {
       if (isAway)
         throw unmet(`vhost ${name} is local to ${catalogue.group}, so it cannot be placed on ${group}`)

@@ -1,3 +1,4 @@
+import type { Estimates } from '../../base/heap-budget.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { LogEnd } from '../metadata/logged-table.ts'
@@ -64,6 +65,8 @@ export interface BrokerFeature extends DeletionListener {
   retainFrom?(minOffset: number): number | Promise<number>
   /** Called in any role while the disk fills, and read over many turns. */
   holders?(): Iterable<SpaceHolder> | AsyncIterable<SpaceHolder>
+  /** The memory that its state takes, in any role. See `HeapBudget.track`. */
+  readonly estimates?: Estimates
   /** Ends waiting requests and refuses new ones. May be called several times. */
   drain?(): void
   /** Log and tables are still writable. */

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { HeapBudget } from '../../base/heap-budget.ts'
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { LongRequests } from '../../base/long-requests.ts'
@@ -37,6 +38,7 @@ export abstract class Lifecycle {
   readonly host: Host
   readonly store: MessageStore
   readonly scope: Scope
+  readonly memory: HeapBudget
   readonly longRequests: LongRequests
   /** See `Turn.addWork`. */
   readonly addWork: (callback: () => void) => void
@@ -50,6 +52,7 @@ export abstract class Lifecycle {
   readonly #role: { isSlave: boolean; brokerId: number }
   readonly #features: BrokerFeature[] = []
   readonly #started: BrokerFeature[] = []
+  readonly #untrack: (() => void)[] = []
   readonly #bootMonoMs: number | undefined
   #startedMs = 0
   #roleBeganMs = 0
@@ -61,6 +64,7 @@ export abstract class Lifecycle {
     this.host = { ...host, clock }
     this.store = store
     this.scope = new Scope(clock)
+    this.memory = host.heapBudget ?? new HeapBudget()
     this.longRequests = new LongRequests(clock)
     this.addWork = (callback) => turn.addWork(callback)
     this.metadata = new Metadata({
@@ -143,7 +147,10 @@ export abstract class Lifecycle {
     this.store.watchedTopics = () => this.#watchedTopics()
     const report = yield* this.store.opening(this.#openingTables())
     this.store.scrubber.add({ name: 'tables', check: () => this.metadata.scrub() })
-    for (const feature of this.#features) feature.opened?.()
+    for (const feature of this.#features) {
+      feature.opened?.()
+      if (feature.estimates) this.#untrack.push(this.memory.track(feature.estimates))
+    }
     return report
   }
 
@@ -216,6 +223,7 @@ export abstract class Lifecycle {
 
   /** Writes everything to disk and stops. The gateways must have stopped accepting requests. */
   async close(): Promise<void> {
+    for (const untrack of this.#untrack.splice(0)) untrack()
     this.longRequests.stop()
     this.scope.close()
     this.refuseWaiting()

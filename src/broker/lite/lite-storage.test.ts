@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { HeapBudget } from '../../base/heap-budget.ts'
 import { testSettings } from '../test-kit/broker-fixture.ts'
 import { LiteFixture } from '../test-kit/test-lite.ts'
 import { cleanLog, sortEarly } from '../test-kit/test-reclaim.ts'
@@ -122,7 +123,7 @@ describe('the index of lite topics', () => {
   })
 
   it('refuses messages when it has used its memory, and still delivers confirmed ones [sweep]', async () => {
-    const f = new LiteFixture({}, { memoryBytes: 150_000 }).declare()
+    const f = new LiteFixture({}, { heapBudget: new HeapBudget(75_000) }).declare()
     const fill = async (): Promise<void> => {
       for (const name of numbered('n', 300)) {
         f.put('x', { __LITE_TOPIC: name })
@@ -136,7 +137,11 @@ describe('the index of lite topics', () => {
   })
 
   it('accepts messages again after the topic that has filled an LMQ is deleted [sweep]', async () => {
-    const f = new LiteFixture({ commitLogFileBytes: 1 << 20 }, { memoryBytes: 150_000 }, { enableLmq: true })
+    const f = new LiteFixture(
+      { commitLogFileBytes: 1 << 20 },
+      { heapBudget: new HeapBudget(75_000) },
+      { enableLmq: true },
+    )
     const put = (): void => f.put('x', { INNER_MULTI_DISPATCH: String(numbered('%LMQ%', 100)) })
     f.declare({ 'message.type': 'NORMAL' })
     for (let at = 0; at < 25; at++) {

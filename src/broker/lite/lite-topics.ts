@@ -1,3 +1,4 @@
+import type { Estimates } from '../../base/heap-budget.ts'
 import { isLiteParent, liteRulesOf } from '../../protocol/model/lite-attributes.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { ConsumeParts } from './consume/consume-parts.ts'
@@ -14,6 +15,7 @@ import { LiteReports } from './lite-reports.ts'
 
 /** Lite topics and LMQs, together called light queues (docs/decisions/0054-lite-topics-are-an-index-of-their-parent.md). */
 export class LiteTopics implements BrokerFeature {
+  readonly estimates: Estimates = { topics: () => this.index.families.bytes }
   readonly index: LightIndex
   readonly flights: Flights
   readonly subscriptions: Subscriptions

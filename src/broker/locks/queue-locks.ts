@@ -1,3 +1,4 @@
+import { HeapBudget } from '../../base/heap-budget.ts'
 import { forEachInSteps, runToEnd, type Steps } from '../../base/steps.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { checkClientId } from '../clients/client-registry.ts'
@@ -10,6 +11,8 @@ export const LOCK_MS_MAX = 60_000
 
 /** Valid locks that `expire` passes in one step. */
 const LOCKS_PER_STEP = 256
+
+const LOCK_BYTES = 320
 
 interface Lock {
   readonly queue: TopicQueue
@@ -33,8 +36,15 @@ export class QueueLocks {
   onTaken: (group: string, queue: TopicQueue, clientId: string) => void = () => undefined
   /** Called for each queue that is no longer locked. */
   onReleased: (group: string, queue: TopicQueue) => void = () => undefined
+  /** An estimate. */
+  memoryBytes = 0
   #lastToken = 0
   readonly #groups = new Map<string, Map<string, Lock>>()
+  readonly #memory: HeapBudget
+
+  constructor(memory: HeapBudget = new HeapBudget()) {
+    this.#memory = memory
+  }
 
   /**
    * Locks or renews the queues that are free or already held by the client.
@@ -55,6 +65,8 @@ export class QueueLocks {
       const key = keyOf(queue)
       const lock = locks.get(key)
       if (lock && lock.clientId !== clientId && nowMs - lock.lockedMs <= LOCK_MS_MAX) return false
+      if (!lock && !this.#memory.admits('consumers', LOCK_BYTES, { isTransient: true })) return false
+      if (!lock) this.memoryBytes += LOCK_BYTES
       const isRenewed = lock?.clientId === clientId
       if (lock && !isRenewed) this.takeoverCount++
       const token = isRenewed ? lock.token : ++this.#lastToken
@@ -71,6 +83,7 @@ export class QueueLocks {
     for (const queue of queues) {
       if (locks.get(keyOf(queue))?.clientId !== clientId) continue
       locks.delete(keyOf(queue))
+      this.memoryBytes -= LOCK_BYTES
       this.onReleased(group, queue)
     }
     if (locks.size === 0) this.#groups.delete(group)
@@ -126,6 +139,7 @@ export class QueueLocks {
       for (const [key, { lockedMs, queue }] of locks) {
         if (nowMs - lockedMs > LOCK_MS_MAX) {
           locks.delete(key)
+          this.memoryBytes -= LOCK_BYTES
           this.onReleased(group, queue)
         } else if (++count % LOCKS_PER_STEP !== 0) continue
         yield

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
@@ -39,6 +40,9 @@ const SYSTEM_GROUPS = [
   SystemGroup.TRANS,
 ]
 
+/** An estimate, with its counters and the state of a Kafka group. */
+export const GROUP_BYTES = 2048
+
 /**
  * All consumer groups of a broker and their settings: RocketMQ's SubscriptionGroupManager and
  * subscriptionGroup.json.
@@ -52,13 +56,15 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #settings: BrokerSettings
   readonly #clock: Clock
+  readonly #memory: HeapBudget
   #groups = new Map<string, SubscriptionGroupConfig>()
   /** Bits of forbidden actions, by group and topic. */
   #forbidden = new Map<string, Map<string, number>>()
   /** Groups that consumers have created since the start, and that still exist. */
   readonly #autoCreated = new Set<string>()
 
-  constructor(settings: BrokerSettings, clock: Clock) {
+  constructor(settings: BrokerSettings, clock: Clock, memory: HeapBudget) {
+    this.#memory = memory
     this.#settings = settings
     this.#clock = clock
   }
@@ -67,13 +73,17 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
     return this.#groups.size
   }
 
+  get memoryBytes(): number {
+    return this.#groups.size * GROUP_BYTES
+  }
+
   get(name: string): SubscriptionGroupConfig | undefined {
     return this.#groups.get(name)
   }
 
   /**
    * Returns a group. Creates it with defaults if it does not exist and that is allowed.
-   * @throws MqError groupNotExist, invalidParameter
+   * @throws MqError groupNotExist, invalidParameter, outOfMemory
    */
   forUse(name: string): SubscriptionGroupConfig {
     const known = this.#groups.get(name)
@@ -90,6 +100,7 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
         `cannot create subscription group ${name.slice(0, 300)}: clients have already created ${this.#autoCreated.size} groups (autoCreatedGroupsMax)`,
       )
     }
+    this.#memory.admit('groups', GROUP_BYTES)
     const config = subscriptionGroupConfig(name)
     this.put(config)
     this.#autoCreated.add(name)

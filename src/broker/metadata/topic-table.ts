@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock, Host } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
@@ -43,6 +44,13 @@ import { readTopicRow, type TopicRow, topicRowJson } from './topic-row.ts'
 
 /** Limits the size of the change that replicas get at once. */
 const DELETIONS_PER_SYNC = 256
+
+/** Estimates. A queue takes its memory at its first use, but a send to an existing topic must not be refused. */
+const [TOPIC_BYTES, QUEUE_BYTES] = [1024, 1024]
+
+export function memoryBytesOf({ readQueueNums, writeQueueNums }: TopicConfig): number {
+  return TOPIC_BYTES + QUEUE_BYTES * Math.max(readQueueNums, writeQueueNums)
+}
 
 /** What has happened to a transactional or timer message for a topic. */
 export type TopicEvent = 'committed' | 'rolledBack' | 'timerIn' | 'timerOut'
@@ -122,7 +130,10 @@ export class TopicTable implements LargeMetadataTable {
   share: (config: TopicConfig, use: TopicUse) => Promise<void> | undefined = () => undefined
   closure: Closure | undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
+  /** An estimate, without the system topics. */
+  memoryBytes = 0
   readonly ids: TopicIds<Topic>
+  readonly #memory: HeapBudget
   readonly #role: Role
   readonly #settings: BrokerSettings
   readonly #store: TopicStore
@@ -136,7 +147,14 @@ export class TopicTable implements LargeMetadataTable {
   readonly #autoCreated = new Set<string>()
   #isFound = false
 
-  constructor(settings: BrokerSettings, role: Role, store: TopicStore, host: Pick<Host, 'clock' | 'random'>) {
+  constructor(
+    settings: BrokerSettings,
+    role: Role,
+    store: TopicStore,
+    host: Pick<Host, 'clock' | 'random'>,
+    memory: HeapBudget,
+  ) {
+    this.#memory = memory
     this.#role = role
     this.#settings = settings
     this.#store = store
@@ -325,7 +343,7 @@ export class TopicTable implements LargeMetadataTable {
    * Returns the topic that a client sends to. Creates it like `defaultTopic` if it does not exist
    * (docs/protocol/requests.md#new-topics-and-groups), and marks it if the client belongs to a
    * unit.
-   * @throws MqError topicNotExist if the topic must not be created; notMaster; TopicPending
+   * @throws MqError topicNotExist if the topic must not be created; notMaster, outOfMemory; TopicPending
    */
   forSend(name: string, defaultTopic: string, clientQueueNums: number, isUnitMode = false): Topic {
     const topicSysFlag = isUnitMode ? TopicSysFlag.UNIT : 0
@@ -397,6 +415,7 @@ export class TopicTable implements LargeMetadataTable {
     this.useName(name)
     const perm = template.perm & ~Permission.INHERIT
     const config = topicConfig(name, { readQueueNums: queueNums, writeQueueNums: queueNums, perm, ...given })
+    this.#memory.admit('topics', memoryBytesOf(config))
     const created = this.share(config, use)
     this.#autoCreated.add(name)
     if (created) {
@@ -506,12 +525,15 @@ export class TopicTable implements LargeMetadataTable {
     this.#topics = topics
     this.#changeCount++
     for (const [topic, row] of kept) this.#change(topic, row)
+    this.memoryBytes = 0
+    for (const topic of topics.values()) this.#count(topic, 1)
   }
 
   #remove(name: string): void {
     const topic = this.#topics.get(name)
     if (!topic) return
     topic.isDeleted = true
+    this.#count(topic, -1)
     this.ids.removed(topic)
     this.#topics.delete(name)
     this.#changeCount++
@@ -548,6 +570,7 @@ export class TopicTable implements LargeMetadataTable {
     const topic = this.#newTopic(row)
     this.#topics.set(topic.name, topic)
     this.ids.added(topic)
+    this.#count(topic, 1)
     this.#changeCount++
     return topic
   }
@@ -560,9 +583,15 @@ export class TopicTable implements LargeMetadataTable {
       this.ids.added(topic)
     }
     const before = topic.readQueueNums
+    this.#count(topic, -1)
     topic.config = config
+    this.#count(topic, 1)
     topic.readQueueNums = config.readQueueNums
     if (config.readQueueNums < Math.max(before, config.writeQueueNums)) this.onQueuesReduced(topic, before)
+  }
+
+  #count({ config, isSystem }: Topic, sign: number): void {
+    if (!isSystem) this.memoryBytes += sign * memoryBytesOf(config)
   }
 
   #newTopic({ config, storedId }: TopicRow): Topic {

@@ -1,3 +1,4 @@
+import { HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import {
@@ -26,6 +27,9 @@ import type { OffsetMetadata } from './offset-metadata.ts'
 import { QueueActivity } from './queue-activity.ts'
 import { ResetCounts } from './reset-counts.ts'
 import { StateIndex } from './state-index.ts'
+
+/** An estimate of the offsets and counters of a group in a topic with a few queues. */
+const STATE_BYTES = 1536
 
 /** Maximum size of a commit's line in the journal, without its names. */
 const LINE_NUMBERS_BYTES = 80
@@ -225,6 +229,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   onChange: (text: string) => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #clock: Clock
+  readonly #memory: HeapBudget
   readonly #addWork: (callback: () => void) => void
   /** By `topic@group`. */
   readonly #offsets = new Map<string, GroupTopicState>()
@@ -244,7 +249,8 @@ export class ConsumerOffsets implements LargeMetadataTable {
   readonly #resetCounts = new ResetCounts()
 
   /** @param addWork see `Turn.addWork` */
-  constructor(clock: Clock, addWork: (callback: () => void) => void) {
+  constructor(clock: Clock, addWork: (callback: () => void) => void, memory: HeapBudget = new HeapBudget()) {
+    this.#memory = memory
     this.#clock = clock
     this.#addWork = addWork
   }
@@ -261,6 +267,21 @@ export class ConsumerOffsets implements LargeMetadataTable {
     this.#byGroup.add(offsets.group, offsets)
     this.#byTopic.add(offsets.topic, offsets)
     return offsets
+  }
+
+  /** Like `of`, for a request of a client. @throws MqError outOfMemory */
+  forUse(group: string, topic: string): GroupTopicState {
+    const last = this.#last
+    if (!last || last.group !== group || last.topic !== topic || last.isDeleted) {
+      this.#last = this.find(group, topic)
+      // like a connection's own state, because the first commit in a topic must work in a full broker too
+      if (!this.#last) this.#memory.admit('groups', STATE_BYTES, { isTransient: true })
+    }
+    return this.of(group, topic)
+  }
+
+  get memoryBytes(): number {
+    return this.#offsets.size * STATE_BYTES
   }
 
   /** Same as `of`, but does not create the state. */

@@ -102,7 +102,7 @@ export class OffsetQueries {
       )
     }
     if (this.#offsets.hasReset(group, topic, queueId)) return
-    const offsets = this.#offsets.of(group, topic)
+    const offsets = this.#offsets.forUse(group, topic)
     // clients may commit their start before their first pull
     if (!this.#topics.isCopy && offsets.get(queueId) === undefined) offsets.noteStart(queueId, offset)
     offsets.commit(queueId, offset)

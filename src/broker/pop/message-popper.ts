@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import { POP_SPAN_MAX } from '../../protocol/body/batch-ack.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
@@ -41,6 +42,9 @@ import type { UnreadQueues } from './unread-queues.ts'
 /** Maximum number of messages per pop. */
 const COUNT_MAX = 32
 
+/** A group may hold so many messages of a queue, however little memory there is. */
+const FEW_HELD = 2 * COUNT_MAX
+
 /** A pop reads no further queue once it has this many bytes of messages. */
 const RESPONSE_BYTES_MAX = 256 * 1024
 
@@ -66,6 +70,7 @@ interface Parts {
   readonly queries: OffsetQueries
   readonly inFlight: InFlight
   readonly order: PopOrder
+  readonly memory: HeapBudget
 }
 
 /** Checks pops and reads messages for them, as RocketMQ's PopMessageProcessor does. */
@@ -89,7 +94,7 @@ export class MessagePopper {
     const { clock, filters, offsets } = this.#parts
     const { expression, expressionType, isTagExact } = request
     const filter = expression ? filters.ofRequest(expressionType, expression, isTagExact) : undefined
-    const state = offsets.of(request.group, topic.name)
+    const state = offsets.forUse(request.group, topic.name)
     state.activity.wasPopped = true
     rememberSubscription(state, request, clock)
     return { request, topic, filter, permit, chance: undefined }
@@ -239,8 +244,15 @@ export class MessagePopper {
     } while (!slices?.isDue())
   }
 
+  #holdsTooMany(heldCount: number): boolean {
+    const { memory, settings } = this.#parts
+    const { enablePopMessageThreshold, popInflightMessageThreshold } = settings.pop
+    if (enablePopMessageThreshold && heldCount >= popInflightMessageThreshold) return true
+    return heldCount >= FEW_HELD && !memory.admits('deliveries', 0)
+  }
+
   #takeFrom(pop: Pop, { topic, queueId }: Place, result: PopResult): void {
-    const { inFlight, offsets, order, settings, stats, store, unread, views } = this.#parts
+    const { inFlight, offsets, order, stats, store, unread, views } = this.#parts
     const { request } = pop
     const groupOffsets = offsets.of(request.group, topic.name)
     if (store.queues.isUnused(topic.queues, queueId) && unread.passUnused(groupOffsets, topic, queueId))
@@ -253,9 +265,7 @@ export class MessagePopper {
     // Messages of a blocked queue are not counted in `restCount`: they would wake pops for nothing.
     // The check uses the pop time of the response, so that this is never before the queue was free.
     if (request.isOrdered && order.isBlocked(ordered, request.attemptId, result.popTimeMs)) return
-    const { enablePopMessageThreshold, popInflightMessageThreshold } = settings.pop
-    const isTooMuch =
-      enablePopMessageThreshold && inFlight.heldCount(groupOffsets, queueId) >= popInflightMessageThreshold
+    const isTooMuch = this.#holdsTooMany(inFlight.heldCount(groupOffsets, queueId))
     const isFull = result.count >= request.countMax || result.bytes >= RESPONSE_BYTES_MAX
     if (isTooMuch || isFull) {
       result.restCount += view.available(start)

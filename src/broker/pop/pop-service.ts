@@ -1,5 +1,6 @@
 import { DueTicks } from '../../base/due-ticks.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
+import type { Estimates, HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock, Logger, Random, Timer } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { StepRunner } from '../../base/steps.ts'
@@ -56,6 +57,7 @@ const REVIVE_RECORDS_MAX = 65_536
 const MOVED_AT_ONCE = 64
 
 interface Parts {
+  readonly memory: HeapBudget
   readonly settings: BrokerSettings
   readonly role: Role
   readonly clock: Clock
@@ -91,6 +93,7 @@ interface Parts {
  * are in the classes it uses.
  */
 export class PopService implements BrokerFeature {
+  readonly estimates: Estimates = { deliveries: () => this.#inFlight.memoryBytes }
   /** Ordered queues with messages in flight; a table of the broker's metadata. */
   readonly order = new PopOrder()
   readonly tables = [this.order]

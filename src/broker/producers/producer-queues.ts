@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import { runToEnd, type StepRunner, type Steps } from '../../base/steps.ts'
@@ -19,6 +20,7 @@ export const PRODUCER_KEPT_MS = 24 * 3600 * 1000
 
 /** Maximum number of producers, counted in each of their queues. Beyond it, they are forgotten earlier. */
 const PRODUCERS_MAX = 200_000
+const PRODUCER_BYTES = 384
 
 const ROUND_MS = 1000
 
@@ -37,11 +39,14 @@ export interface ProducerQueuesParts {
   readonly log: Logger
   readonly store: MessageStore
   readonly arrivals: Arrivals
+  readonly memory: HeapBudget
 }
 
 /** The queues that have marks: finds them, restores and replays their state, saves it, and lets it expire. */
 export class ProducerQueues {
   readonly table = new ProducerTable()
+  /** An estimate, from the last round. */
+  memoryBytes = 0
   readonly #parts: ProducerQueuesParts
   readonly #snapshots: ProducerSnapshots
   readonly #states = new Map<ConsumeQueue, QueueProducers>()
@@ -318,7 +323,8 @@ export class ProducerQueues {
       count += state.ledger.producers.size
       yield
     }
-    for (let keptMs = PRODUCER_KEPT_MS / 2; count > PRODUCERS_MAX && keptMs >= 1; keptMs /= 2) {
+    const countMax = Math.min(PRODUCERS_MAX, this.#parts.memory.cacheBytesMax / PRODUCER_BYTES)
+    for (let keptMs = PRODUCER_KEPT_MS / 2; count > countMax && keptMs >= 1; keptMs /= 2) {
       count = 0
       for (const { ledger } of this.all) {
         ledger.forgetSilent(this.#parts.store.time.timeBefore(keptMs))
@@ -326,6 +332,7 @@ export class ProducerQueues {
         yield
       }
     }
+    this.memoryBytes = count * PRODUCER_BYTES
   }
 
   /** Lets the state of a queue expire, and saves it. */

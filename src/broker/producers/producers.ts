@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { Estimates } from '../../base/heap-budget.ts'
 import type { Disk } from '../../base/host.ts'
 import { unlessRemote } from '../../base/not-loaded.ts'
 import type { RecordKind } from '../../protocol/body/record-kind.ts'
@@ -45,6 +46,7 @@ export interface TransactionOwner {
  */
 export class Producers implements BrokerFeature {
   readonly tables: readonly ProducerTable[]
+  readonly estimates: Estimates = { producers: () => this.#queues.memoryBytes }
   /** Lists the producers that have an open transaction. Set by the protocol that coordinates them. */
   transactionOwners: () => readonly TransactionOwner[] = () => []
   readonly #disk: Disk

@@ -195,7 +195,7 @@ export class MessagePuller {
       ? this.#filters.ofSubscription(group, declared, request.subVersion)
       : this.#filters.ofRequest(request.expressionType, request.subscription)
     const queue = this.#store.queues.queue(topic.queues, queueId)
-    const offsets = this.#offsets.of(group, request.topic)
+    const offsets = this.#offsets.forUse(group, request.topic)
     if (declared) offsets.filters.note(declared, offsets.offsets)
     else {
       const { expressionType, subscription } = request

@@ -67,7 +67,7 @@ const steps = fc.array(
 
 describe('PullHold', () => {
   it('limits the memory of all pulls, and keeps a part for connections with few', () => {
-    const hold = new PullHold<number>(8 * 2000 * 1024)
+    const hold = new PullHold<number>(2000 * 1024)
     const fill = (connectionId: number, filterLength = 0): number => {
       for (let count = 0; ; count++) {
         const queue = { waiterCount: 0 } as ConsumeQueue

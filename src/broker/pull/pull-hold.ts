@@ -28,10 +28,6 @@ const PULL_BYTES = 1024
 const CHARACTER_BYTES = 16
 const COUNTED_LENGTH_MAX = 1024
 
-/** Waiting pulls may take this part of the machine's memory, and at most so much. */
-const MEMORY_PART = 1 / 8
-const HELD_BYTES_MAX = 1024 ** 3
-
 /** The last quarter of the memory is reserved for connections with fewer waiting pulls than this. */
 const FEW_PULLS = 256
 
@@ -54,9 +50,13 @@ export class PullHold<Waiting> {
   readonly #bytesMax: number
   #bytes = 0
 
-  /** @param memoryBytes of the machine or its container */
-  constructor(memoryBytes: number = Number.POSITIVE_INFINITY) {
-    this.#bytesMax = Math.min(memoryBytes * MEMORY_PART, HELD_BYTES_MAX)
+  constructor(bytesMax: number = Number.POSITIVE_INFINITY) {
+    this.#bytesMax = bytesMax
+  }
+
+  /** An estimate of their memory. */
+  get bytes(): number {
+    return this.#bytes
   }
 
   /**

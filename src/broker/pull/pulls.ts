@@ -1,5 +1,6 @@
 import { DeadlineTimer } from '../../base/deadline-timer.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
+import type { Estimates, HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { PacedWork } from '../../base/paced-work.ts'
 import { keep, keptBytesOf, type WaitingPeer } from '../../base/peer.ts'
@@ -101,7 +102,7 @@ interface Parts {
   readonly clients: ClientRegistry
   readonly coldReads: ColdReads
   readonly filterBudget: FilterBudget
-  readonly memoryBytes: number
+  readonly memory: HeapBudget
   /** See `Turn.addWork`. */
   readonly addWork: (callback: () => void) => void
   /** Whether this slave is connected to its master. */
@@ -113,6 +114,7 @@ interface Parts {
  * and delivers them.
  */
 export class Pulls implements BrokerFeature {
+  readonly estimates: Estimates = { consumers: () => this.#hold.bytes }
   readonly #parts: Parts
   readonly #hold: PullHold<Waiting>
   readonly #timer: DeadlineTimer
@@ -126,7 +128,7 @@ export class Pulls implements BrokerFeature {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#hold = new PullHold(parts.memoryBytes)
+    this.#hold = new PullHold(2 * parts.memory.cacheBytesMax)
     this.#timer = new DeadlineTimer(parts.clock, this.#expire)
     this.#early = new DeferredPulls(parts.clock, HEARTBEAT_WAIT_MS)
     this.#cold = new DeferredPulls(parts.clock, COLD_WAIT_MS)

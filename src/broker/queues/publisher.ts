@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { type Charge, type HeapBudget, lackOfMemory } from '../../base/heap-budget.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import type { Dispatchers } from './delivery/dispatchers.ts'
@@ -24,6 +25,9 @@ export interface Publication {
 interface Parts extends Omit<DeliveryParts, 'agenda' | 'source' | 'scope'> {
   readonly store: MessageStore
   readonly dispatchers: Dispatchers
+  readonly memory: HeapBudget
+  /** The memory of all lists of messages. */
+  readonly backlog: Charge
 }
 
 /** Stores messages, and adds them to their queues. */
@@ -50,6 +54,7 @@ export class Publisher {
     const { journal, store } = this.#parts
     if (this.#isTogether) return
     if (journal.obstacle) throw journal.obstacle
+    this.#checkMemory()
     journal.open()
     store.reserve(bytes)
     this.#checkedEntry = journal.entryNumber
@@ -143,9 +148,22 @@ export class Publisher {
     if (this.#depth > 0) position = store.appendDeadLetter(draft, journal)
     else if (isAccepted || this.#isTogether || (place >= 0 && this.#checkedEntry === journal.entryNumber))
       position = store.appendAccepted(draft, journal)
-    else position = store.append(draft, journal, 0)
+    else {
+      this.#checkMemory(queues)
+      position = store.append(draft, journal, 0)
+    }
     if (!isShared) message.storedAt = position
     return draft.queueOffset
+  }
+
+  /** Publishers wait as for a full disk, those of the longest queues first. */
+  #checkMemory(queues: readonly Queue[] = []): void {
+    const { backlog, memory } = this.#parts
+    // waiting would not free what others have
+    if (backlog.bytes < memory.cacheBytesMax) return
+    let ownBytes = 0
+    for (const queue of queues) for (const list of queue.lists()) ownBytes += list.chargedBytes
+    if (!memory.hasRoom('backlog', ownBytes)) throw new MqError('notWritable', lackOfMemory('backlog'))
   }
 
   #targetsOf(message: QueueMessage, queues: readonly Queue[], notes: Publication['notes']): Targets {

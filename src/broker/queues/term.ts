@@ -1,4 +1,5 @@
 import { type BootHost, bootMarkOf, isPresentBoot } from '../../base/boot-mark.ts'
+import { Charge, type HeapBudget } from '../../base/heap-budget.ts'
 import type { Logger } from '../../base/host.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Steps } from '../../base/steps.ts'
@@ -23,6 +24,7 @@ export const RECOVERED_PREFIX = 'recovered.'
 export interface EngineParts extends JournalParts {
   readonly settings: BrokerSettings
   readonly host: BootHost
+  readonly memory: HeapBudget
   readonly log: Logger
 }
 
@@ -45,6 +47,7 @@ export class Term {
   readonly #state: QueueState
   readonly #edits: ListEdits
   readonly #restater: Restater
+  readonly #backlog: Charge
 
   constructor(given: Parts, { bases, lostAt, state }: JournalReplay, takeover: Takeover) {
     const { failed, host, settings, store } = given
@@ -59,7 +62,8 @@ export class Term {
       },
       failed,
     })
-    const edits = new ListEdits(journal)
+    this.#backlog = new Charge(given.memory, 'backlog')
+    const edits = new ListEdits(journal, this.#backlog)
     this.#parts = parts
     this.#state = state
     this.#edits = edits
@@ -71,7 +75,13 @@ export class Term {
       isHeld: () => store.copyRule?.holdsReads === true || !isReadable(settings.brokerPermission),
       delete: (queue) => this.delete(queue),
     })
-    this.publisher = new Publisher({ ...parts, journal, edits, dispatchers: this.dispatchers })
+    this.publisher = new Publisher({
+      ...parts,
+      journal,
+      edits,
+      dispatchers: this.dispatchers,
+      backlog: this.#backlog,
+    })
     if (this.#mayLackMarks(takeover) || lostAt >= 0) state.doubtedEnd = state.coveredEnd
     state.lossEpoch = takeover.lossEpoch
     const isLazy = store.settings.flushDiskType === 'ASYNC_FLUSH' && !settings.isRaftMember
@@ -79,7 +89,7 @@ export class Term {
     journal.open().facts(state)
   }
 
-  /** Deletes the queues that have ended with the last term, and names those whose definition is lost. */
+  /** Deletes the queues that have ended with the last term, names those whose definition is lost, and counts the others' memory. */
   *tidying(keepsTransient: boolean): Steps {
     const state = this.#state
     yield* forEachInSteps(state.temporary, (queue) => {
@@ -88,6 +98,9 @@ export class Term {
     yield* forEachInSteps(state.nameless, (queue) => {
       if (queue.lists().some(({ count }) => count > 0)) this.#recover(queue)
       else this.delete(queue)
+    })
+    yield* forEachInSteps(state.all(), (queue) => {
+      for (const list of queue.lists()) this.#edits.charge(list)
     })
   }
 
@@ -112,6 +125,7 @@ export class Term {
   delete(queue: Queue): void {
     if (queue.isDeleted) return
     this.#state.delete(queue)
+    for (const list of queue.lists()) this.#edits.charge(list, 0)
     this.journal.open().deletion(queue)
     for (const listener of this.#parts.listeners) listener.deleted?.(queue)
     this.dispatchers.deleted(queue)
@@ -132,6 +146,7 @@ export class Term {
     }
     this.journal.seal()
     this.journal.end()
+    this.#backlog.close()
   }
 
   /** The takeover after a loss may have ended before its first entry, so the journal must tell too. */

@@ -15,6 +15,7 @@ import type {
 import type { Sender } from './model/crossing.ts'
 import { type FilterOptions, noteOf, type Qos } from './model/options.ts'
 import type { Session } from './state/session.ts'
+import { PACKET_ID_BYTES } from './state/session-table.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
 /** Above the memory limit, a session may still have so many open packet ids. */
@@ -50,7 +51,8 @@ export class ConnectedClient extends Outbox<ClientParts> implements SessionClien
     const isRepeated = qos === 2 && this.session.packetIds?.has(packetId)
     intake.outcome = isRepeated ? (setup.crossing?.repeated(message.key, this) ?? 0) : 0
     if (isRepeated) return 'accepted'
-    if (qos === 2 && (this.session.packetIds?.size ?? 0) >= FEW_PACKET_IDS && !hasMemory())
+    const hasManyIds = qos === 2 && (this.session.packetIds?.size ?? 0) >= FEW_PACKET_IDS
+    if (hasManyIds && !hasMemory('sessions', PACKET_ID_BYTES, { user: this.user, isTransient: true }))
       return intake.refuse('overLimit', this)
     if (intake.holdsBack(this.clientId))
       throw new MqError('busy', 'too many messages are being routed. Try again')

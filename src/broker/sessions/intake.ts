@@ -5,8 +5,10 @@ import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import type { Routing } from './delivery/router.ts'
 import type { PublishResult } from './model/client.ts'
 import type { Sender } from './model/crossing.ts'
+import { PUBLISH_LIMITS } from './model/limits.ts'
 import { hasMoreLevels, isValidName, matches } from './model/names.ts'
 import { hasRetain, noteOf, type Qos, qosOf } from './model/options.ts'
+import { ENTRY_BYTES } from './state/retained-table.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
 /** After so many copies, publishers wait for the next turn. */
@@ -68,7 +70,7 @@ export class Intake {
     const { retained, subscriptions, totals } = this.#parts
     const { bodyBytes, key } = message
     const isKept = hasRetain(note) && bodyBytes > 0
-    const refusal = this.refusal(key, sender) ?? (isKept ? this.#retainedRefusal(key) : undefined)
+    const refusal = this.refusal(key, sender) ?? (isKept ? this.#retainedRefusal(key, sender) : undefined)
     if (refusal) return this.refuse(refusal, sender)
     subscriptions.beforeMessage(key)
     const crossed = this.#cross(message, qosOf(note), sender)
@@ -123,20 +125,21 @@ export class Intake {
     }
   }
 
-  #retainedRefusal(name: string): Refusal | undefined {
+  #retainedRefusal(name: string, { user }: Sender): Refusal | undefined {
     const { hasMemory, retained, setup } = this.#parts
-    const hasRoom = retained.count < setup.limits.retainedMax && hasMemory()
-    return hasRoom || retained.tree.get(name) ? undefined : 'overLimit'
+    if (retained.tree.get(name)) return undefined
+    const hasRoom =
+      retained.count < setup.limits.retainedMax && hasMemory('retained', ENTRY_BYTES + name.length, { user })
+    return hasRoom ? undefined : 'overLimit'
   }
 
   /** Counts and logs it. */
   refuse(refusal: Refusal, { clientId }: Sender): Refusal {
-    const { clock, log, setup, totals } = this.#parts
-    const { levelsMax, memoryBytesMax, retainedMax } = setup.limits
+    const { clock, log, totals } = this.#parts
     totals.refused[refusal]++
     if (refusal !== 'overLimit') return refusal
     totals.lastLimitMs = clock.nowMs()
-    log.warn({ clientId, levelsMax, memoryBytesMax, retainedMax }, 'refused a message that exceeds a limit')
+    log.warn({ clientId }, `refused a message that exceeds ${PUBLISH_LIMITS}`)
     return refusal
   }
 

@@ -4,6 +4,7 @@ import { type ClientParts, ConnectedClient } from './connected-client.ts'
 import { type ConnectRequest, type EndCause, NEVER_SECONDS, type SessionLink } from './model/client.ts'
 import { SPACES } from './state/parts.ts'
 import type { Session } from './state/session.ts'
+import { SESSION_BYTES } from './state/session-table.ts'
 import type { Wills } from './wills.ts'
 
 /** The wills of returning clients may exceed the memory limit, so that these can still read their backlogs. */
@@ -71,18 +72,30 @@ export class Lifetimes {
   }
 
   #check(request: ConnectRequest): void {
-    const { engine, hasMemory, intake, table } = this.#parts
+    const { engine, intake, table } = this.#parts
     const { clientId, expirySeconds, permit, will } = request
     const session = table.find(clientId)
     const refusal = will && intake.refusal(will.message.key, request)
     engine.checkServing(expirySeconds > 0 || will !== undefined)
     if (refusal && refusal !== 'denied')
       throw new MqError('messageIllegal', `the will of ${clientId} has an invalid topic name`)
-    if ((will || (!session && expirySeconds > 0)) && !hasMemory(session ? RETURNING_FACTOR : 1))
-      throw new MqError('notWritable', 'the sessions and retained messages have reached their memory limit')
+    this.#checkMemory(request, session !== undefined)
     if (!session) this.#checkRoom(expirySeconds > 0)
     else if (!permit.mayResume(session.user))
       throw new MqError('noPermission', `the session ${clientId} belongs to another user`)
+  }
+
+  /** A clean session without a will is a part of its connection, which the transport has admitted. */
+  #checkMemory({ clientId, expirySeconds, user, will }: ConnectRequest, isKnown: boolean): void {
+    const isStoring = !isKnown && expirySeconds > 0
+    if (!will && !isStoring) return
+    const bytes = SESSION_BYTES + clientId.length + (will?.message.wholeBytes ?? 0)
+    const requester = { user, isTransient: !isStoring }
+    if (!this.#parts.hasMemory('sessions', bytes, requester, isKnown ? RETURNING_FACTOR : 1))
+      throw new MqError(
+        'outOfMemory',
+        'the broker has no memory for more sessions (settings memoryBytesMax, mqttStateBytesMax)',
+      )
   }
 
   #checkRoom(isStored: boolean): void {

@@ -127,7 +127,7 @@ describe('Sessions', () => {
       [link.subscribe('b'), test.send('s', 'x', 0, { isRetained: true })],
       ['overLimit', 'overLimit'],
     )
-    await assert.rejects(test.connect('new'), /memory limit/)
+    await assert.rejects(test.connect('new'), /mqttStateBytesMax/)
     await test.connect('c', { will: willOf('gone') })
     for (const body of ['y', '']) assert.equal(test.send('r', body, 0, { isRetained: true }), 'noSubscribers')
     test.sessions.delete('c')

@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
+import type { Estimates } from '../../base/heap-budget.ts'
 import { forEachInSteps, StepRunner, type Steps } from '../../base/steps.ts'
 import { TimingWheel } from '../../base/timing-wheel.ts'
 import type { BrokerFeature, SpaceHolder } from '../lifecycle/broker-feature.ts'
@@ -34,6 +35,11 @@ export class Sessions implements BrokerFeature, SessionSetup {
   /** For offline sessions, and the wills of an earlier leader's clients. */
   permitOf: (identity: Identity) => SessionPermit = () => PERMIT_UNKNOWN
   readonly totals = new SessionTotals()
+  readonly estimates: Estimates = {
+    sessions: () => this.#parts.table.memoryBytes + this.#wills.memoryBytes,
+    subscriptions: () => this.#parts.table.filters.memoryBytes,
+    retained: () => this.#parts.retained.memoryBytes,
+  }
   readonly wheel: TimingWheel
   readonly reports: SessionReports
   readonly #parts: DeliveryParts
@@ -44,10 +50,27 @@ export class Sessions implements BrokerFeature, SessionSetup {
   readonly #lifetimes: Lifetimes
   #adoption: StepRunner | undefined
 
-  constructor({ clock, engine, log, scope }: Pick<BaseParts, 'clock' | 'engine' | 'log' | 'scope'>) {
+  constructor({
+    clock,
+    engine,
+    log,
+    memory,
+    scope,
+  }: Pick<BaseParts, 'clock' | 'engine' | 'log' | 'memory' | 'scope'>) {
     this.wheel = new TimingWheel(clock)
-    const hasMemory = (factor = 1): boolean => this.#memoryBytes < factor * this.limits.memoryBytesMax
-    const base = { clock, engine, hasMemory, log, scope, wheel: this.wheel, totals: this.totals, setup: this }
+    const hasMemory: BaseParts['hasMemory'] = (kind, bytes, requester, factor = 1) =>
+      this.#memoryBytes < factor * this.limits.memoryBytesMax && memory.admits(kind, bytes, requester)
+    const base = {
+      clock,
+      engine,
+      hasMemory,
+      log,
+      memory,
+      scope,
+      wheel: this.wheel,
+      totals: this.totals,
+      setup: this,
+    }
     const table = new SessionTable(base, (session) => this.#lifetimes.expire(session))
     const parts = { ...base, table, retained: new RetainedTable(base), backlogs: new Backlogs(base, table) }
     const router = new Router(parts)
@@ -111,7 +134,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
 
   /**
    * Closes an older connection with the client id.
-   * @throws MqError noPermission, messageIllegal (the will's name), notWritable (a limit or the disk), busy
+   * @throws MqError noPermission, messageIllegal (the will's name), notWritable (a limit or the disk), outOfMemory, busy
    */
   connect(request: ConnectRequest, link: SessionLink): SessionClient {
     return this.#lifetimes.connect(request, link)
@@ -203,7 +226,8 @@ export class Sessions implements BrokerFeature, SessionSetup {
   }
 
   get #memoryBytes(): number {
-    return this.#parts.table.memoryBytes + this.#parts.retained.memoryBytes + this.#wills.memoryBytes
+    const { retained, table } = this.#parts
+    return table.memoryBytes + table.filters.memoryBytes + retained.memoryBytes + this.#wills.memoryBytes
   }
 
   #adopt(): void {

@@ -6,6 +6,7 @@ import type { SubscribeResult } from './model/client.ts'
 import { hasMoreLevels, isShared, isValidFilter, withoutShare } from './model/names.ts'
 import { type FilterOptions, grantOf } from './model/options.ts'
 import type { SessionPermit } from './model/permit.ts'
+import { SUBSCRIPTION_BYTES } from './state/filters.ts'
 import type { Route, Session, Share, Subscriber, Subscription } from './state/session.ts'
 
 /** So many steps usually show that a filter matches no retained message. */
@@ -97,13 +98,18 @@ export class Subscriptions {
     this.#reader = undefined
   }
 
-  #hasRoom({ name, subscriptionCount }: Session, filter: string): boolean {
-    const { levelsMax, memoryBytesMax, subscriptionsMax } = this.#parts.setup.limits
-    const hasRoom = subscriptionCount < subscriptionsMax && this.#parts.hasMemory()
+  #hasRoom({ isStored, name, subscriptionCount, user }: Session, filter: string): boolean {
+    const { levelsMax, subscriptionsMax } = this.#parts.setup.limits
+    const hasRoom =
+      subscriptionCount < subscriptionsMax &&
+      this.#parts.hasMemory('subscriptions', SUBSCRIPTION_BYTES + filter.length, {
+        user,
+        isTransient: !isStored,
+      })
     if (hasRoom && !hasMoreLevels(withoutShare(filter), levelsMax)) return true
     this.#parts.log.warn(
-      { clientId: name, levelsMax, memoryBytesMax, subscriptionsMax },
-      'refused a subscription that exceeds a limit',
+      { clientId: name },
+      'refused a subscription that exceeds mqttLevelsMax, mqttSubscriptionsMax, mqttStateBytesMax or memoryBytesMax',
     )
     return false
   }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import type { Host } from '../../base/host.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { Queue, QueueShape } from '../queues/model/queue.ts'
@@ -56,13 +57,13 @@ export class QueuesFixture {
   disk: FaultyDisk
   test: BrokerFixture
   readonly #store: Partial<StoreSettings>
-  readonly #host: { readonly memoryBytes?: number }
+  readonly #host: Partial<Pick<Host, 'heapBudget' | 'memoryBytes'>>
   readonly #settings: Partial<BrokerSettings>
   #boots = 0
 
   constructor(
     store: Partial<StoreSettings> = {},
-    host: { readonly memoryBytes?: number } = {},
+    host: Partial<Pick<Host, 'heapBudget' | 'memoryBytes'>> = {},
     settings: Partial<BrokerSettings> = {},
   ) {
     this.#settings = settings

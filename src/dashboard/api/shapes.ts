@@ -334,6 +334,8 @@ const brokerShapes = {
     atMs: count('when the totals were read, in ms since 1970'),
     diskPercent: decimal('used part of the disk'),
     diskFreeBytes: count(),
+    memoryPercent: count('used part of the memory budget'),
+    memoryUse: text('that use by kind, the largest first'),
     tierUrl: text('its folder in the bucket. The tier fields are left out without tiered storage'),
     tierRole: text('owner, replica, or waiting: a master that does not own the bucket'),
     tierProblem: text(),

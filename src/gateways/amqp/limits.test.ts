@@ -13,7 +13,7 @@ const MIB = 2 ** 20
 const LARGE = Buffer.alloc(4 * (FRAME_BYTES_MAX - 8), 'abcdefg')
 
 /** Sixteen large messages exceed it. */
-const SMALL_BUDGET = { memoryBytesMax: 8 * MIB }
+const SMALL_BUDGET = { memory: { bufferBytes: 8 * MIB } }
 
 async function clientsOf(amqp: TestAmqp, count: number): Promise<TestAmqpClient[]> {
   const clients: TestAmqpClient[] = []

@@ -85,7 +85,7 @@ describe('a link of AMQP 1.0', () => {
   })
 
   it('lets large messages wait for the memory budget [sweep]', async (t) => {
-    const amqp = await TestAmqp10.open(t, { memoryBytesMax: 8 * 2 ** 20 })
+    const amqp = await TestAmqp10.open(t, { memory: { bufferBytes: 8 * 2 ** 20 } })
     const clients = []
     while (clients.length < 12) clients.push(await amqp.connect())
     for (const part of inParts(0, 1_000_000)) {

@@ -1,4 +1,5 @@
 import type { Caller } from '../../access/caller.ts'
+import { type Charge, DELIVERY_BYTES } from '../../base/heap-budget.ts'
 import type { Timer } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { SMALL_ITEM_BYTES } from '../../transport/memory-budget.ts'
@@ -10,8 +11,8 @@ export const CLIENT_ONLY = [{}] as const
 /** Far below the limit at which reading pauses, so that a slow consumer can still acknowledge and publish. */
 const UNSENT_BYTES_MAX = 256 * 1024
 
-/** A quota may be raised in the meantime. */
-const QUOTA_PAUSE_MS_MAX = 1000
+/** A quota may be raised in the meantime, and other connections may free memory. */
+const PAUSE_MS_MAX = 1000
 
 export interface WindowOwner {
   /** `largestBytes` is the largest body of the recent deliveries of a gateway, which lets it decay. */
@@ -24,7 +25,9 @@ export interface WindowOwner {
 /** Stops the deliveries of a connection while its socket is full, memory is scarce, or its quota is used up. */
 export class SendWindow {
   protected readonly owner: WindowOwner
-  #state: 'open' | 'waiting' | 'closed' = 'open'
+  /** `holding`: the connection has as many unacknowledged messages as the memory allows. */
+  #state: 'open' | 'waiting' | 'holding' | 'closed' = 'open'
+  #held: Charge | undefined
   /** Whether the budget has admitted the next message after a wait. */
   #hasRoom = false
   #timer: Timer | undefined
@@ -36,6 +39,11 @@ export class SendWindow {
   get isOpen(): boolean {
     if (this.#state !== 'open') return false
     const { caller, parts, peer } = this.owner
+    if (this.#held?.hasRoom === false) {
+      this.#state = 'holding'
+      this.#timer = parts.broker.host.clock.after(PAUSE_MS_MAX, () => this.#reopen(false))
+      return false
+    }
     const isFull = peer.isBackedUp(UNSENT_BYTES_MAX)
     if (!isFull && parts.largestBytes <= SMALL_ITEM_BYTES && !caller.isLimited('pull')) return true
     if (this.#beginsWait(isFull)) this.#state = 'waiting'
@@ -49,6 +57,17 @@ export class SendWindow {
     caller.chargeRead(1, bodyBytes)
   }
 
+  /** Counts deliveries that wait for their acknowledgements, or with a negative number, have got them. */
+  hold(count: number): void {
+    const { parts, peer } = this.owner
+    this.#held ??= peer.chargeOf('deliveries')
+    this.#held.count(count * DELIVERY_BYTES)
+    if (count > 0 || this.#state !== 'holding') return
+    this.#state = 'waiting'
+    this.#timer?.cancel()
+    parts.broker.addWork(() => this.#reopen(false))
+  }
+
   close(): void {
     this.#state = 'closed'
     this.#timer?.cancel()
@@ -56,7 +75,7 @@ export class SendWindow {
 
   #beginsWait(isFull: boolean): boolean {
     const { caller, parts, peer } = this.owner
-    const waitMs = Math.min(caller.quotaWaitMs('pull', CLIENT_ONLY), QUOTA_PAUSE_MS_MAX)
+    const waitMs = Math.min(caller.quotaWaitMs('pull', CLIENT_ONLY), PAUSE_MS_MAX)
     if (isFull) peer.whenWritten(() => this.#reopen(false))
     else if (waitMs > 0) this.#timer = parts.broker.host.clock.after(waitMs, () => this.#reopen(false))
     // blocked publishers can hold all that is granted, and only consumers can release them

@@ -53,6 +53,7 @@ const codes: Readonly<Record<ErrorKind, number>> = {
   badHandle: Code.BAD_REQUEST,
   tooLate: Code.BAD_REQUEST,
   busy: Code.TOO_MANY_REQUESTS,
+  outOfMemory: Code.TOO_MANY_REQUESTS,
   notWritable: Code.INTERNAL_SERVER_ERROR,
   notMaster: Code.INTERNAL_SERVER_ERROR,
   notLeader: Code.INTERNAL_SERVER_ERROR,

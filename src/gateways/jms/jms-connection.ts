@@ -2,7 +2,6 @@ import { ANONYMOUS, type HostLogin, type Proof } from '../../access/host-login.t
 import { isBusy, messageOf } from '../../base/errors.ts'
 import type { Connection } from '../../base/host.ts'
 import { DEFAULT_HOST } from '../../broker/exchanges/model/definitions.ts'
-import { SMALL_ITEM_BYTES } from '../../transport/memory-budget.ts'
 import { PeerConnection } from '../../transport/peer-connection.ts'
 import type { PeerLink } from '../../transport/peer-link.ts'
 import { checkEntry, logInAt, whenServing } from '../contract/host-entry.ts'
@@ -186,14 +185,6 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
     }
     this.dropRest()
     return false
-  }
-
-  /** A client that does not commit holds memory. */
-  protected override waitsForPeer(): boolean {
-    return (
-      super.waitsForPeer() ||
-      (!this.isHeldBack && this.heldBytes > SMALL_ITEM_BYTES && (this.client?.transactions.size ?? 0) > 0)
-    )
   }
 
   protected override closed(): void {

@@ -65,6 +65,7 @@ const CODES: Readonly<Record<ErrorKind, number | ByRole>> = {
   badHandle: ErrorCode.INVALID_REQUEST,
   tooLate: ErrorCode.INVALID_REQUEST,
   busy: later(ErrorCode.REQUEST_TIMED_OUT),
+  outOfMemory: ErrorCode.POLICY_VIOLATION,
   notWritable: later(ErrorCode.KAFKA_STORAGE_ERROR),
   notMaster: ELSEWHERE,
   notLeader: ELSEWHERE,

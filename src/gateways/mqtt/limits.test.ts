@@ -100,7 +100,7 @@ describe('bad input of an MQTT client', () => {
 
 describe('backpressure for MQTT clients', () => {
   it('lets large messages of many publishers and subscribers take turns [sweep]', async (t) => {
-    const mqtt = await TestMqtt.open(t, { memoryBytesMax: 8 * MIB })
+    const mqtt = await TestMqtt.open(t, { memory: { bufferBytes: 8 * MIB } })
     const clients: TestMqttClient[] = []
     while (clients.length < 24) clients.push(await mqtt.subscriber('0'))
     const packets = clients.map((_, index) => publishPacket(5, { topic: `${index}`, payload: LARGE, qos: 1 }))
@@ -119,7 +119,7 @@ describe('backpressure for MQTT clients', () => {
   })
 
   it('closes nobody for a fan-out that is larger than the memory [sweep]', async (t) => {
-    const mqtt = await TestMqtt.open(t, { memoryBytesMax: 4 * MIB })
+    const mqtt = await TestMqtt.open(t, { memory: { bufferBytes: 4 * MIB } })
     const clients: TestMqttClient[] = []
     while (clients.length < 150) clients.push(await mqtt.subscriber('a'))
     for (const bytes of [10_000, 40_000, 200_000]) {

@@ -55,7 +55,7 @@ test('without keep-alives, an OpenWire client has a minute for its login', async
 })
 
 test('a fan-out beyond the memory budget closes no OpenWire subscriber', async (t) => {
-  const site = await TestOpenWire.open(t, { memoryBytesMax: 2 ** 20 })
+  const site = await TestOpenWire.open(t, { memory: { bufferBytes: 2 ** 20 } })
   const topic = { destinations: [{ kind: 'topic', name: 't' }] } as const
   const body = 'x'.repeat(15_000)
   const clients: TestOpenWireClient[] = []

@@ -151,7 +151,7 @@ describe('a STOMP connection', () => {
     })
 
   it('waits for memory with large frames, and for a consumer that does not read', async (t) => {
-    const stomp = await TestStomp.open(t, { memoryBytesMax: 16 * 2 ** 20 })
+    const stomp = await TestStomp.open(t, { memory: { bufferBytes: 16 * 2 ** 20 } })
     const [slow, half] = [await stomp.subscriber(Q), 'x'.repeat(100_000)]
     const senders = []
     for (let count = 0; count < 8; count++) senders.push(await stomp.connect())

@@ -20,6 +20,7 @@ export const ALERT_KINDS = [
   'refusesMessages',
   'brokerDown',
   'disk',
+  'memory',
   'noMembers',
   'backlog',
   'replicaBehind',

@@ -43,16 +43,19 @@ export class ProcessStop {
   }
 
   /** A second call has no effect. */
-  begin(reason: string): void {
+  begin(reason: string, onStopped: () => void = () => process.exit(0)): void {
     if (this.#sinceMs !== undefined) return
     this.#sinceMs = process.uptime() * 1000
     const limitMs = STOP_MS_MAX + this.#lingerMs()
-    setTimeout(() => {
+    const timer = setTimeout(() => {
       this.#streams.printError(`still running ${limitMs} ms after ${reason}: exiting`)
       process.exit(1)
     }, limitMs).unref()
     this.#stop().then(
-      () => process.exit(0),
+      () => {
+        clearTimeout(timer)
+        onStopped()
+      },
       (error) => {
         this.#streams.printError(startFailureText(error))
         process.exit(1)

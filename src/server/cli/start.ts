@@ -40,6 +40,7 @@ import { checkForLogAtHome, noteOtherStore, shardsToStart } from '../system/stor
 import type { System } from '../system/system.ts'
 import { prepareGitIgnore } from './git-ignore.ts'
 import { stopsAtHangUp } from './hang-up.ts'
+import { watchHeap } from './heap-watch.ts'
 import { LogOutput } from './log-output.ts'
 import { ProcessStop } from './process-stop.ts'
 import { recordsDirOf, ServerRecords } from './server-records.ts'
@@ -173,6 +174,7 @@ async function startParts(all: Starting): Promise<void> {
   const machine = await planStores(all)
   const hasBroker = machine ? machine.ownSettings !== undefined : parts.hasBroker
   Object.assign(values, machine?.ownSettings)
+  const memoryBytes = machine?.memoryShare ?? (values.memoryBytesMax || host.memoryBytes)
   let onJoined = (): void => undefined
   const joined = new Promise<void>((resolve) => {
     onJoined = resolve
@@ -180,6 +182,7 @@ async function startParts(all: Starting): Promise<void> {
   const servers = new ProcessServers({
     host,
     config,
+    memoryBytes,
     processId: process.pid,
     hasNamesrv: parts.hasNamesrv,
     hasBroker,
@@ -197,6 +200,7 @@ async function startParts(all: Starting): Promise<void> {
     values.enableDLegerCommitLog || running.machine?.lingers ? values.raftLingerMs : 0
   running.stop = new ProcessStop(() => stopParts(all), lingerMs, streams)
   running.stop.listen()
+  if (hasBroker) watchMemory(all, servers, memoryBytes)
   // a supervisor stops its brokers itself
   if (process.send) answerSupervisor(servers)
   else if (!all.line.isTemporary) recordServer(all)
@@ -216,6 +220,18 @@ async function startParts(all: Starting): Promise<void> {
   joined
     .then(() => followCatalogue(all))
     .catch((error) => all.log.error({}, `this machine cannot run further brokers: ${messageOf(error)}`))
+}
+
+function watchMemory({ host, log, running }: Starting, servers: ProcessServers, processBytes: number): void {
+  watchHeap({
+    log,
+    processBytes,
+    heapBytesMax: host.heapBytesMax ?? Number.POSITIVE_INFINITY,
+    isLimitSet: processBytes < host.memoryBytes,
+    budget: () => servers.system.connectionMemory.heap,
+    isLoading: () => servers.system.isLoading,
+    stop: (then) => running.stop?.begin('the restart with a larger heap', then),
+  })
 }
 
 async function stopParts({

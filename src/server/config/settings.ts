@@ -30,6 +30,9 @@ const MIB = 1024 * 1024
 const GIB = 1024 * MIB
 const INT32_MAX = 2_147_483_647
 
+/** The least memory in which a broker can handle its largest requests. */
+export const MEMORY_BYTES_MIN: number = 256 * MIB
+
 const port = { min: 0, max: 65_535 }
 const percent = { min: 1, max: 100, unit: '%' }
 const name = {
@@ -602,10 +605,14 @@ export const settings = {
     { min: 1, max: 1_000_000 },
     'maximum number of new connections per second. After a quiet time, twice as many are accepted at once',
   ),
+  memoryBytesMax: zeroOrAtLeast(
+    MEMORY_BYTES_MIN,
+    'memory of the process, or of all processes of --shards and --replicas together. 0: that of the container or machine',
+  ),
   connectionMemoryBytes: integer(
     128 * MIB,
     { min: 64 * MIB, max: 64 * GIB, unit: 'bytes' },
-    'memory of all connections together for unfinished requests and unread responses. The default fits a container of 512 MB',
+    'memory of all connections together for unfinished requests and unread responses. They get at most a quarter of memoryBytesMax',
   ),
   ...alertSettings,
   ...trendSettings,
@@ -730,6 +737,13 @@ function protocolSettings(isWanted: (name: string) => boolean): object {
 }
 
 /** RocketMQ has -1 for a broker whose group decides, as with DLedger. */
+/** A small value is a mistake, such as a number of MiB without its unit. */
+function zeroOrAtLeast(min: number, about: string): Setting<number> {
+  const setting = integer(0, { min, max: 1024 * GIB, unit: 'bytes' }, about)
+  const parse = (name: string, given: string): number => (given === '0' ? 0 : setting.parse(name, given))
+  return { ...setting, bounds: `0, or ${setting.bounds}`, parse }
+}
+
 function brokerId(about: string): Setting<number> {
   const setting = integer(0, { min: 0, max: 1_000_000 }, about)
   return {

@@ -6,7 +6,7 @@ import { safeguardsOf } from '../../protocol/catalogue/safeguards.ts'
 import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { CommandLine } from '../config/load-config.ts'
-import type { Config } from '../config/settings.ts'
+import { type Config, MEMORY_BYTES_MIN } from '../config/settings.ts'
 import type { ProcessServers } from '../system/process-servers.ts'
 import { siblingVariables } from '../system/siblings.ts'
 import { STARTING } from '../system/supervisor-messages.ts'
@@ -212,6 +212,12 @@ export class RunningMachine implements MemberRunner {
     return `this machine is not in the catalogue of ${this.#config.brokerClusterName}: ${reason}. Check -n, brokerClusterName and the credentials`
   }
 
+  /** The part of `memoryBytesMax` for each broker. */
+  get memoryShare(): number {
+    const bytes = this.#config.memoryBytesMax || this.#parts.host.memoryBytes
+    return Math.max(Math.floor(bytes / Math.max(this.#state.members.length, 1)), MEMORY_BYTES_MIN)
+  }
+
   /** Updates this process, and returns the plans for the others. */
   async #plans(): Promise<BrokerPlan[]> {
     const { isSpanning, keeper, name } = this.#state
@@ -227,7 +233,12 @@ export class RunningMachine implements MemberRunner {
     )
     const own = plans[members.findIndex(isOwn)]
     servers.update(own?.update ?? { siblingPorts: plans[0]?.update.siblingPorts ?? ownPorts })
-    const shared = { namesrvAddr: system.namesrvAddrs().join(';'), machineName: name, catalogueGroup: keeper }
+    const shared = {
+      namesrvAddr: system.namesrvAddrs().join(';'),
+      machineName: name,
+      catalogueGroup: keeper,
+      memoryBytesMax: String(this.memoryShare),
+    }
     return plans
       .filter((plan) => plan !== own)
       .map((plan) => ({ ...plan, settings: { ...plan.settings, ...shared } }))

@@ -33,7 +33,7 @@ import { startReserveOf } from '../../store/retention/reserve-file.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
-import type { MemoryBudget } from '../../transport/memory-budget.ts'
+import { type MemoryBudget, memoryLimitsOf } from '../../transport/memory-budget.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import { listenFor } from '../config/listening.ts'
@@ -51,6 +51,8 @@ export interface SystemOptions {
   readonly host: Host
   readonly config: LiveConfig
   readonly processId: number
+  /** This process's share of `memoryBytesMax`. Default: all of it. */
+  readonly memoryBytes?: number
   readonly hasNamesrv: boolean
   readonly hasBroker: boolean
   /** Whether this process runs a broker or starts some. Default: `hasBroker`. */
@@ -109,19 +111,26 @@ export class System {
     const { host, config, siblings } = options
     this.#tls = new TlsFiles(config.values, { ...host, siblings }, keyFiles())
     const net = securedNet(host.net, config.values, this.#tls.security)
-    this.#options = { ...options, host: { ...host, net, fileRepairs: new FileRepairs(host.clock) } }
     this.#turn = new Turn(host.clock)
-    const { connectionsPerAddressMax, connectionsPerSecondMax } = config.values
+    const { cacheMemoryBytes, connectionsPerAddressMax, connectionsPerSecondMax } = config.values
+    const memory = memoryLimitsOf({
+      processBytes: options.memoryBytes ?? (config.values.memoryBytesMax || host.memoryBytes),
+      heapBytesMax: host.heapBytesMax ?? Number.POSITIVE_INFINITY,
+      cacheBytes: cacheMemoryBytes + config.values.tailMemoryBytes,
+      bufferBytesMax: config.values.connectionMemoryBytes,
+    })
     this.#budget = new ConnectionBudget(
       host.clock,
       {
         totalMax: fileSharesOf(config.values, host.socketFilesMax).connections,
         perAddressMax: connectionsPerAddressMax,
         perSecondMax: connectionsPerSecondMax,
-        memoryBytesMax: config.values.connectionMemoryBytes,
+        memory,
       },
       host.largeBuffers?.(),
     )
+    const shared = { fileRepairs: new FileRepairs(host.clock), heapBudget: this.#budget.memory.heap }
+    this.#options = { ...options, host: { ...host, net, ...shared } }
   }
 
   /**
@@ -166,6 +175,11 @@ export class System {
   /** Whether the broker is opening its store, which can take minutes. */
   get isRecovering(): boolean {
     return this.#present?.recovery.isRunning ?? false
+  }
+
+  /** Whether the broker has not yet had all its state in memory, so that no client depends on this process. */
+  get isLoading(): boolean {
+    return !this.#budget.memory.heap.hasLoaded && this.broker?.queues.isLoaded !== true
   }
 
   get connectionMemory(): MemoryBudget {

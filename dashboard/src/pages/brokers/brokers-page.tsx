@@ -4,7 +4,7 @@ import type { BrokerRow, Maybe } from '../../api/rows.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { Notices, Pill } from '../../parts/notice.tsx'
 import { Page } from '../../parts/page.tsx'
-import { VerbPanel } from '../../parts/panel.tsx'
+import { Panel, VerbPanel } from '../../parts/panel.tsx'
 import { percentText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { Alerts } from '../history/alerts.tsx'
@@ -51,6 +51,12 @@ export function BrokersPage(): ReactNode {
                   kind: 'number',
                   cell: ({ diskPercent }) => percentText(diskPercent),
                 },
+                {
+                  title: t('Memory'),
+                  key: 'memoryPercent',
+                  kind: 'number',
+                  cell: ({ memoryPercent }) => percentText(memoryPercent),
+                },
                 { title: t('Started'), key: 'startedMs', kind: 'time' },
               ]}
             />
@@ -63,12 +69,32 @@ export function BrokersPage(): ReactNode {
           </>
         )}
       </VerbPanel>
+      <MemoryUse brokers={query.data?.rows ?? []} />
       <Replication />
       <TieredStorage brokers={query.data?.rows ?? []} />
       <BrokerHistory brokers={query.data?.rows ?? []} />
       <Alerts />
       <LeaderChanges />
     </Page>
+  )
+}
+
+function MemoryUse({ brokers }: { readonly brokers: readonly BrokerRow[] }): ReactNode {
+  const rows = brokers.filter(({ memoryUse }) => memoryUse)
+  if (rows.length === 0) return null
+  return (
+    <Panel title={t('Memory')}>
+      <DataTable
+        label={t('Memory')}
+        empty=""
+        rows={rows}
+        columns={[
+          { title: t('Broker'), key: 'broker' },
+          { title: t('Address'), key: 'address' },
+          { title: t('Used by'), key: 'memoryUse' },
+        ]}
+      />
+    </Panel>
   )
 }
 

@@ -95,6 +95,7 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     ...toBrokers,
     hasCause: true,
   },
+  memory: { sentence: '{broker} ({address}) is short of memory.', ...toBrokers, hasCause: true },
   slowDisk: { sentence: 'A replica of {broker} ({address}) has a slow disk.', ...toBrokers, hasCause: true },
   wrongClock: {
     sentence: 'A replica of {broker} ({address}) has a wrong clock.',

@@ -4,8 +4,9 @@ const DELAY_MS = 3000
 /** V8 begins to mark its heap, in small steps, when buffers have grown by 64 MiB. */
 const PRESSURE_BYTES = 80 * 1024 * 1024
 
-/** The buffer is never written, so it takes no memory. */
-function beginCollection(): void {
+/** Makes V8 collect its whole heap, in small steps. */
+export function beginCollection(): void {
+  // the buffer is never written, so it takes no memory
   Buffer.allocUnsafeSlow(PRESSURE_BYTES)
 }
 
@@ -52,6 +53,19 @@ export function trimMemorySoon(droppedBytes = 0): void {
   const hasGrown = bytes > settledBytes + GROWTH_BYTES
   if (hasGrown || bytes < settledBytes) settledBytes = bytes
   if (hasGrown) collectGarbageSoon()
+}
+
+let collections: FinalizationRegistry<undefined> | undefined
+
+/** Calls back after each full garbage collection, with the size of the objects that have survived it. */
+export function followLiveHeap(callback: (bytes: number) => void): void {
+  collections = new FinalizationRegistry(() => {
+    collections?.register({}, undefined)
+    const spaces = process.getBuiltinModule('node:v8').getHeapSpaceStatistics()
+    const old = spaces.filter((space) => !space.space_name.startsWith('new_'))
+    callback(old.reduce((sum, space) => sum + space.space_used_size, 0))
+  })
+  collections.register({}, undefined)
 }
 
 const ACCEPTS_PER_CHECK = 1024

@@ -3,6 +3,8 @@ import type { Table } from './table.ts'
 
 /** Who asks for an operation. The object owns the exclusive queues that it declares. */
 export interface Actor {
+  /** Who is charged for new definitions. */
+  readonly user?: string
   /** @throws MqError noPermission if the actor may not use this topic of the other protocols */
   checkTopic(topic: string, action: 'Pub' | 'Sub'): void
 }

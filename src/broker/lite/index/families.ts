@@ -5,8 +5,8 @@ import { DefinitionKind, type LiteParts } from './lite-parts.ts'
 /** The id of the family of all LMQs. The others have the id of their parent, which a later topic of its name has not. */
 export const LMQ_FAMILY = ''
 
-/** The index may take this part of the machine's memory, and at most so much. */
-const MEMORY_PART = 1 / 3
+/** The index may take this part of the budget for objects, and at most so much. */
+const MEMORY_PART = 2 / 3
 const BYTES_MAX = 1024 ** 3
 
 /** Confirmed messages have a reserve, so that they do not wait in their parent when sends are refused. */
@@ -20,9 +20,9 @@ export class Families {
   readonly #bytesMax: number
   #bytes = 0
 
-  constructor({ engine, memoryBytes }: LiteParts) {
+  constructor({ engine, memory }: LiteParts) {
     this.#engine = engine
-    this.#bytesMax = Math.min(memoryBytes * MEMORY_PART, BYTES_MAX)
+    this.#bytesMax = Math.min(memory.limitBytes * MEMORY_PART, BYTES_MAX)
     engine.addDefinitions({
       kind: DefinitionKind.INDEX,
       apply: (text) => {
@@ -61,6 +61,11 @@ export class Families {
     return sum
   }
 
+  /** As of the last `measure`. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
   /** Renews the size that `checkRoom` sees. */
   measure(): void {
     this.#bytes = this.sum(({ bytes }) => bytes)
@@ -73,7 +78,7 @@ export class Families {
     if (this.#bytes > bytesMax)
       throw new MqError(
         'notWritable',
-        `lite topics and LMQs have used their ${Math.ceil(this.#bytesMax / 1024 ** 2)} MiB of memory. Set lite.topic.expiration, or shorten the retention of their parents`,
+        `lite topics and LMQs have used their ${Math.ceil(this.#bytesMax / 1024 ** 2)} MiB of memory. Raise memoryBytesMax, set lite.topic.expiration, or shorten the retention of their parents`,
       )
   }
 

@@ -1,3 +1,4 @@
+import type { HeapBudget } from '../../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
 import type { Arrivals } from '../../../store/consume-queue/arrivals.ts'
@@ -21,7 +22,7 @@ export interface LiteParts {
   readonly clock: Clock
   readonly log: Logger
   readonly scope: Scope
-  readonly memoryBytes: number
+  readonly memory: HeapBudget
   readonly addWork: (callback: () => void) => void
   readonly store: MessageStore
   readonly arrivals: Arrivals

@@ -6,6 +6,9 @@ import { PopQueue, type Taken } from './pop-queue.ts'
 /** Precision of deadlines. */
 export const DUE_TICK_MS = 100
 
+/** Estimates for the memory budget. */
+const [CHECK_POINT_BYTES, MESSAGE_BYTES] = [512, 64]
+
 interface Recorded {
   readonly point: PopCheckPoint
   readonly reviveOffset: number
@@ -21,10 +24,16 @@ export class InFlight {
   readonly #deadlines = new DueTicks<PopCheckPoint>(DUE_TICK_MS)
   /** In the order of the revive log. */
   #recorded: Recorded[] = []
+  /** Messages per pop, averaged over about as many pops as are in flight. */
+  #meanCount = 0
 
   /** Whether no message is in flight. */
   get isEmpty(): boolean {
     return this.#deadlines.count === 0
+  }
+
+  get memoryBytes(): number {
+    return this.#deadlines.count * (CHECK_POINT_BYTES + Math.ceil(this.#meanCount) * MESSAGE_BYTES)
   }
 
   /** Returns the state of a group's pops in a queue. */
@@ -66,6 +75,7 @@ export class InFlight {
   take(queue: PopQueue, taken: Taken): PopCheckPoint {
     const point = queue.take(taken)
     this.#deadlines.add(point, point.dueMs)
+    this.#meanCount += (taken.queueOffsets.length - this.#meanCount) / this.#deadlines.count
     return point
   }
 

@@ -1,3 +1,4 @@
+import type { Charge } from '../../../base/heap-budget.ts'
 import type { MessageList, Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import { pushRun, type Runs, runsOf } from '../model/runs.ts'
@@ -15,10 +16,12 @@ interface Edit {
 /** Changes lists, and writes one change for each list and entry. Removed ids stay in their list until then. */
 export class ListEdits {
   readonly #journal: JournalWriter
+  readonly #backlog: Charge
   #edits = new Map<MessageList, Edit>()
   #removedCount = 0
 
-  constructor(journal: JournalWriter) {
+  constructor(journal: JournalWriter, backlog: Charge) {
+    this.#backlog = backlog
     this.#journal = journal
   }
 
@@ -84,6 +87,13 @@ export class ListEdits {
     this.#journal.open(false).list(edit.queue, list, edit.added, removed)
     edit.added = []
     edit.removed = []
+    this.charge(list)
+  }
+
+  /** Counts the memory of a list. */
+  charge(list: MessageList, bytes: number = list.memoryBytes): void {
+    this.#backlog.count(bytes - list.chargedBytes)
+    list.chargedBytes = bytes
   }
 
   /** Called at the end of an entry. */

@@ -33,6 +33,11 @@ export class IdSet {
     return this.#count
   }
 
+  /** An estimate of what grows with the ids. */
+  get memoryBytes(): number {
+    return this.#chunks ? this.#chunks.length * (CHUNK_BYTES_MAX + 256) : 8 * (this.#few?.length ?? 0)
+  }
+
   /** Adds ids that are higher than all others. */
   append(from: number, end: number): void {
     if (from !== this.#end) {

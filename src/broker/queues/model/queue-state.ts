@@ -4,10 +4,18 @@ import { Queue, type QueueShape } from './queue.ts'
 /** Queues with consecutive ids share an array, which is smaller and faster than a map. */
 const PAGE_SIZE = 32
 
+/** An estimate of a queue with a list of messages. */
+const QUEUE_BYTES = 320
+
 const SHAPES_MAX = 1024
 
 /** The shape of a queue whose definition has not been read. */
 const UNDEFINED: QueueShape = { space: '/', lifetime: 'durable', isAutoDelete: false, details: '' }
+
+/** Equal shapes share their memory, but each queue may have its own. */
+export function queueBytesOf(name: string, { details }: Pick<QueueShape, 'details'>): number {
+  return QUEUE_BYTES + name.length + 2 * details.length
+}
 
 /** What the journal says about all queues. */
 export class QueueState {
@@ -22,6 +30,8 @@ export class QueueState {
   shiftMs = 0
   /** The boot of the machine whose page cache may have the last marks. Empty after a clean stop. */
   bootMark = ''
+  /** An estimate of the queues, without their messages. */
+  memoryBytes = 0
   /** Queues that were mentioned, but not defined. After a complete journal, only damage leaves some. */
   readonly nameless = new Set<Queue>()
   /** The queues that are not durable. */
@@ -74,6 +84,7 @@ export class QueueState {
     const names = this.#spaces.get(shape.space) ?? new SplitMap()
     this.#spaces.set(shape.space, names)
     names.set(name, queue)
+    this.memoryBytes += queueBytesOf(name, shape)
     if (shape.lifetime !== 'durable') this.temporary.add(queue)
     return queue
   }
@@ -104,6 +115,7 @@ export class QueueState {
   #unlist(queue: Queue): void {
     if (this.nameless.delete(queue)) return
     const { space } = queue.shape
+    this.memoryBytes -= queueBytesOf(queue.name, queue.shape)
     this.temporary.delete(queue)
     this.#spaces.get(space)?.delete(queue.name)
     if (this.countOf(space) === 0) this.#spaces.delete(space)

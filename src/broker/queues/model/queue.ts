@@ -28,10 +28,16 @@ export class MessageList extends IdSet {
   mayExpire = false
   /** By id. See `QueueRules.countsReturns`. 0: a consumer held it at a stop. */
   returns: Map<number, number> | undefined
+  /** What `ListEdits` has counted for it in the memory budget. */
+  chargedBytes = 0
 
   constructor(level: number) {
     super()
     this.level = level
+  }
+
+  override get memoryBytes(): number {
+    return super.memoryBytes + 48 * (this.returns?.size ?? 0)
   }
 
   /** Adds a message whose id is higher than all others. */

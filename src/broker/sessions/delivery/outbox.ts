@@ -1,3 +1,4 @@
+import { DELIVERY_BYTES } from '../../../base/heap-budget.ts'
 import type { Queue } from '../../queues/model/queue.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import type { Delivery, Receiver, Subscription } from '../../queues/model/receiver.ts'
@@ -38,7 +39,9 @@ export abstract class Outbox<Parts extends DeliveryParts>
 
   get credit(): number {
     if (!this.#maySend) return 0
-    const free = this.#inFlightMax - this.inFlight
+    const { inFlight } = this
+    if (inFlight > 0 && !this.parts.memory.hasRoom('deliveries', inFlight * DELIVERY_BYTES)) return 0
+    const free = this.#inFlightMax - inFlight
     // the credit also sizes the reads of the queue, which stay large without QoS 2
     return Math.max(this.qos2InFlight === 0 ? free : Math.min(free, this.#qos2Max - this.qos2InFlight), 0)
   }

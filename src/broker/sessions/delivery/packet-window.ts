@@ -1,3 +1,4 @@
+import { DELIVERY_BYTES } from '../../../base/heap-budget.ts'
 import type { Delivery } from '../../queues/model/receiver.ts'
 import type { CloseReason, SessionLink } from '../model/client.ts'
 import type { Session } from '../state/session.ts'
@@ -45,7 +46,7 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
     if (!this.isOpen || (stage && stage !== 'sent')) return
     this.#flights?.get(packetId)?.ack()
     if (stage) this.#store(packetId, 'completed')
-    else if (this.#flights?.delete(packetId)) this.proceed()
+    else this.#free(packetId)
   }
 
   received(packetId: number): void {
@@ -78,6 +79,7 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
 
   protected occupy(packetId: number, qos: number, delivery: Delivery | undefined): void {
     this.#flights ??= new Map()
+    if (!this.#flights.has(packetId)) this.parts.memory.count('deliveries', DELIVERY_BYTES)
     this.#flights.set(packetId, delivery)
     if (qos === 2) this.#stages = (this.#stages ?? new Map()).set(packetId, 'sent')
   }
@@ -99,6 +101,7 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
       else if ((this.#stages?.get(packetId) ?? 'sent') === 'sent')
         this.parts.backlogs.drop(this.session, 'sessionEnded')
     }
+    this.parts.memory.count('deliveries', -this.inFlight * DELIVERY_BYTES)
     this.#flights = undefined
     this.#stages = undefined
   }
@@ -122,9 +125,12 @@ export abstract class PacketWindow<Parts extends DeliveryParts> {
     if (this.#stages?.get(packetId) === 'received') {
       this.#stages.set(packetId, 'released')
       this.link.sendRelease(packetId, true)
-    } else if (this.#stages?.delete(packetId)) {
-      this.#flights?.delete(packetId)
-      this.proceed()
-    }
+    } else if (this.#stages?.delete(packetId)) this.#free(packetId)
+  }
+
+  #free(packetId: number): void {
+    if (!this.#flights?.delete(packetId)) return
+    this.parts.memory.count('deliveries', -DELIVERY_BYTES)
+    this.proceed()
   }
 }

@@ -20,6 +20,9 @@ export interface SessionLimits {
   readonly mergesOverlaps: boolean
 }
 
+/** The settings that can refuse a message. */
+export const PUBLISH_LIMITS = 'mqttLevelsMax, mqttRetainedMax, mqttStateBytesMax or memoryBytesMax'
+
 export const DEFAULT_LIMITS: SessionLimits = {
   levelsMax: 128,
   subscriptionsMax: 100_000,

@@ -4,7 +4,7 @@ import { NameTree } from './name-tree.ts'
 import type { SessionSetup } from './parts.ts'
 import { type Route, type Session, Share, Subscription } from './session.ts'
 
-const SUBSCRIPTION_BYTES = 160
+export const SUBSCRIPTION_BYTES = 160
 
 /** The subscriptions of all sessions, in memory. */
 export class Filters {

@@ -1,3 +1,4 @@
+import type { HeapBudget, MemoryKind, Requester } from '../../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../../base/host.ts'
 import type { Scope } from '../../../base/scope.ts'
 import type { TimingWheel } from '../../../base/timing-wheel.ts'
@@ -41,8 +42,9 @@ export interface BaseParts {
   readonly wheel: TimingWheel
   readonly totals: SessionTotals
   readonly setup: SessionSetup
-  /** Whether the state may grow. @param factor scales the limit */
-  hasMemory(factor?: number): boolean
+  readonly memory: HeapBudget
+  /** Like `HeapBudget.admits`, and within `SessionLimits.memoryBytesMax`. @param factor scales that limit */
+  hasMemory(kind: MemoryKind, bytes: number, requester: Requester, factor?: number): boolean
 }
 
 export function shapeOf(space: string, isStored: boolean): QueueShape {

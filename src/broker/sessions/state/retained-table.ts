@@ -5,7 +5,7 @@ import { type Definitions, SHELF_OWNER } from '../../queues/model/queue-owner.ts
 import { NameTree } from './name-tree.ts'
 import { type BaseParts, KINDS, SPACES, shapeOf } from './parts.ts'
 
-const ENTRY_BYTES = 160
+export const ENTRY_BYTES = 160
 const SHELF = shapeOf(SPACES.retained, true)
 
 /** `expiresMs` is engine time, or 0. */

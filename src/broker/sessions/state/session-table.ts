@@ -4,8 +4,8 @@ import { type BaseParts, KINDS, SPACES } from './parts.ts'
 import { Session, type Subscription } from './session.ts'
 
 /** With its queue. */
-const SESSION_BYTES = 480
-const PACKET_ID_BYTES = 40
+export const SESSION_BYTES = 480
+export const PACKET_ID_BYTES = 40
 
 /** The deletion of a session includes its subscriptions and packet ids. */
 type SessionRow =
@@ -38,8 +38,9 @@ export class SessionTable {
     return this.#sessions.size
   }
 
+  /** Without the subscriptions. */
   get memoryBytes(): number {
-    return this.#sessionBytes + this.filters.memoryBytes
+    return this.#sessionBytes
   }
 
   find(id: string): Session | undefined {

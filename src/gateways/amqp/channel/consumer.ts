@@ -9,6 +9,9 @@ import type { Holder } from './unacked.ts'
 /** The credit of a consumer that does not acknowledge. */
 const FREE_CREDIT = 65_535
 
+/** With the dispatcher of its queue. */
+export const CONSUMER_BYTES = 1536
+
 /** The channel of a consumer. */
 export interface ConsumerOwner {
   readonly output: ChannelOutput
@@ -55,7 +58,7 @@ export class Consumer implements Receiver, Holder {
 
   /** An estimate for the memory budget. */
   get memoryBytes(): number {
-    return 256 + this.#tag.length + this.#arguments.length
+    return CONSUMER_BYTES + this.#tag.length + this.#arguments.length
   }
 
   get credit(): number {

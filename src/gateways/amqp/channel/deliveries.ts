@@ -1,3 +1,4 @@
+import { outOfMemory } from '../../../base/heap-budget.ts'
 import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { ConsumerOptions } from '../../../broker/exchanges/model/clients.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
@@ -7,7 +8,7 @@ import type { Delivery } from '../../../broker/queues/model/receiver.ts'
 import { PEER_LIMITS } from '../../../transport/peer-link.ts'
 import { changedHead, FORMAT_ID } from '../format/head-scan.ts'
 import type { ChannelOutput } from './channel-output.ts'
-import { Consumer, type ConsumerOwner } from './consumer.ts'
+import { CONSUMER_BYTES, Consumer, type ConsumerOwner } from './consumer.ts'
 import { type Holder, Unacked, type Verdict } from './unacked.ts'
 
 /** The limit of a channel without a prefetch. Each unacknowledged message takes memory. */
@@ -55,9 +56,11 @@ export class Deliveries implements ConsumerOwner {
   }
 
   consume(tag: string, queue: Queue, options: Omit<ConsumerOptions, 'prefetch'>): void {
+    const charge = this.output.session.peer.chargeOf('consumers')
+    charge.check(CONSUMER_BYTES)
     const consumer = new Consumer(this, tag, queue, { ...options, prefetch: this.prefetch })
     this.consumers.set(tag, consumer)
-    this.output.session.peer.countMemory(consumer.memoryBytes)
+    charge.count(consumer.memoryBytes)
   }
 
   consumeReplies(tag: string): void {
@@ -80,7 +83,7 @@ export class Deliveries implements ConsumerOwner {
     const consumer = this.consumers.get(tag)
     if (consumer) {
       this.consumers.delete(tag)
-      peer.countMemory(-consumer.memoryBytes)
+      peer.chargeOf('consumers').count(-consumer.memoryBytes)
       consumer.subscription.cancel()
     } else if (this.replies?.tag === tag) {
       parts.broker.hosts.replies.remove(this.replies.address)
@@ -112,8 +115,11 @@ export class Deliveries implements ConsumerOwner {
     if (needsAck && this.unacked.count >= UNACKED_MAX)
       throw unmet(`channel has ${UNACKED_MAX} unacknowledged messages; acknowledge some before basic.get`)
     const { output } = this
-    const { queues } = output.session.host
-    const holder = needsAck ? { queue, timeoutMs: this.timeoutMsOf(queue), settled: ignore } : undefined
+    const { host, peer, window } = output.session
+    const { queues } = host
+    if (needsAck && !peer.chargeOf('deliveries').hasRoom) throw outOfMemory('deliveries')
+    const settled = (): void => window.hold(-1)
+    const holder = needsAck ? { queue, timeoutMs: this.timeoutMsOf(queue), settled } : undefined
     queues.take(queue, {
       deliver: (message, delivery) => {
         output.send('basic.get-ok', {
@@ -142,6 +148,7 @@ export class Deliveries implements ConsumerOwner {
 
   settled(): void {
     this.#heldCount--
+    this.output.session.window.hold(-1)
     if (this.credit === 1) this.resume()
   }
 
@@ -211,8 +218,10 @@ export class Deliveries implements ConsumerOwner {
     const { returnCount } = delivery
     this.output.frames().content(returnCount > 0 ? counted(message, returnCount) : message)
     window.count(message.bodyBytes)
-    if (holder) this.unacked.add({ tag: this.#lastTag, delivery, holder, sinceTicks: parts.ticks })
-    else delivery.ack()
+    if (holder) {
+      window.hold(1)
+      this.unacked.add({ tag: this.#lastTag, delivery, holder, sinceTicks: parts.ticks })
+    } else delivery.ack()
   }
 }
 
@@ -227,5 +236,3 @@ function counted(message: QueueMessage, returnCount: number): QueueMessage {
   changed.setHead(changedHead(message, { headers: { 'x-delivery-count': returnCount } }))
   return changed
 }
-
-function ignore(): void {}

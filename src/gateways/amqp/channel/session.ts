@@ -34,6 +34,7 @@ export interface Window {
   /** If not, the consumers are resumed later. */
   readonly isOpen: boolean
   count(bodyBytes: number): void
+  hold(count: number): void
   /** Runs one `basic.get` at a time, when the socket has room. Each can return a message of the largest size. */
   inTurn(get: (done: () => void) => void): Promise<void>
 }

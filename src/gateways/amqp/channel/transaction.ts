@@ -1,3 +1,4 @@
+import type { Charge } from '../../../base/heap-budget.ts'
 import { TRANSACTION_BYTES_MAX } from '../../../broker/exchanges/host-publisher.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import type { RouteFinder } from '../../../broker/exchanges/route-finder.ts'
@@ -15,27 +16,27 @@ export interface Publication {
 /** The messages that wait for `tx.commit`. `Unacked` has the acknowledgements. */
 export class Transaction {
   publications: { readonly isMandatory: boolean; readonly route: RouteFinder }[] = []
-  readonly #peer: PeerConnection
+  readonly #charge: Charge
   #bytes = 0
 
   constructor(peer: PeerConnection) {
-    this.#peer = peer
+    this.#charge = peer.chargeOf('transactions')
   }
 
-  /** @throws HostError */
+  /** @throws HostError; MqError outOfMemory */
   add(route: RouteFinder, isMandatory: boolean): void {
     if (this.#bytes > TRANSACTION_BYTES_MAX)
       throw unmet(`transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`)
     const { claims, message, queues, streams } = route
     const bytes =
       memoryBytesOf(message) + KEPT_ITEM_BYTES + 8 * (queues.length + streams.length + claims.length)
+    this.#charge.take(bytes)
     this.publications.push({ isMandatory, route })
     this.#bytes += bytes
-    this.#peer.countMemory(bytes)
   }
 
   clear(): void {
-    this.#peer.countMemory(-this.#bytes)
+    this.#charge.count(-this.#bytes)
     this.publications = []
     this.#bytes = 0
   }

@@ -141,10 +141,9 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     return this.#frames.restBytes
   }
 
-  /** A client that stops between the frames of a large message, or before a commit, holds memory. */
+  /** A client that stops between the frames of a large message holds memory. */
   protected override waitsForPeer(): boolean {
-    if (super.waitsForPeer()) return true
-    return !this.isStalled && (this.memory.expectedBytes > 0 || this.session?.awaitsLargeCommit === true)
+    return super.waitsForPeer() || (!this.isStalled && this.memory.expectedBytes > 0)
   }
 
   override get requestBeganMs(): number | undefined {

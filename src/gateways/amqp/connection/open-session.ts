@@ -2,6 +2,7 @@ import type { Caller } from '../../../access/caller.ts'
 import type { HostLogin } from '../../../access/host-login.ts'
 import { HostPermit } from '../../../access/host-permit.ts'
 import type { Principal } from '../../../auth/authority.ts'
+import { lackOfMemory } from '../../../base/heap-budget.ts'
 import type {
   ChannelFacts,
   ConnectionFacts,
@@ -9,7 +10,6 @@ import type {
 } from '../../../broker/exchanges/model/clients.ts'
 import { tableOf } from '../../../broker/exchanges/model/table.ts'
 import type { VirtualHost } from '../../../broker/exchanges/virtual-host.ts'
-import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
 import type { ContentMemory } from '../../contract/content-memory.ts'
 import { rotate } from '../channel/deliveries.ts'
 import type { AmqpParts } from '../channel/session.ts'
@@ -26,7 +26,7 @@ const BACKLOG_BYTES_MAX = 256 * 1024
 const BLOCKED_BYTES_MAX = 8 * 1024 * 1024
 
 /** An estimate for the memory budget. */
-const CHANNEL_BYTES = 256
+const CHANNEL_BYTES = 1536
 
 export interface SessionPeer extends AmqpPeer {
   readonly memory: ContentMemory
@@ -63,6 +63,10 @@ export class OpenSession implements InputOwner, HostConnection {
     this.#connectedMs = parts.broker.host.clock.nowMs()
   }
 
+  get user(): string {
+    return this.permit.login.name
+  }
+
   get caller(): Caller {
     return this.permit.login.caller
   }
@@ -92,11 +96,6 @@ export class OpenSession implements InputOwner, HostConnection {
 
   get isThrottled(): boolean {
     return [...this.inputs.values()].some(({ isThrottled }) => isThrottled)
-  }
-
-  get awaitsLargeCommit(): boolean {
-    if (this.peer.heldBytes <= SMALL_ITEM_BYTES || this.isBlocked) return false
-    return [...this.inputs.values()].some(({ channel }) => channel.transaction?.publications.length)
   }
 
   /** Takes a frame of a channel other than 0. @throws AmqpError */
@@ -183,7 +182,7 @@ export class OpenSession implements InputOwner, HostConnection {
 
   remove(number: number): void {
     this.inputs.delete(number)
-    this.peer.countMemory(-CHANNEL_BYTES)
+    this.peer.chargeOf('consumers').count(-CHANNEL_BYTES)
   }
 
   fail(error: AmqpError, methodId: number): void {
@@ -225,9 +224,11 @@ export class OpenSession implements InputOwner, HostConnection {
         'NOT_ALLOWED',
         `number of channels opened (${this.inputs.size}) has reached the negotiated channel_max (${channelsMax})`,
       )
+    const charge = this.peer.chargeOf('consumers')
+    if (!charge.hasRoom) throw new AmqpError('RESOURCE_ERROR', lackOfMemory('consumers'))
+    charge.count(CHANNEL_BYTES)
     const input = new ChannelInput(this, number)
     this.inputs.set(number, input)
-    this.peer.countMemory(CHANNEL_BYTES)
     input.channel.send('channel.open-ok')
   }
 }

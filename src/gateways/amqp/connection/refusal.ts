@@ -37,6 +37,8 @@ export const REPLY_BY_KIND: Readonly<Record<ErrorKind, ReplyName>> = {
   badHandle: 'PRECONDITION_FAILED',
   tooLate: 'PRECONDITION_FAILED',
   busy: 'RESOURCE_ERROR',
+  // as for the limit of queues, the connection stays open
+  outOfMemory: 'PRECONDITION_FAILED',
   notWritable: 'RESOURCE_ERROR',
   notMaster: 'CONNECTION_FORCED',
   notLeader: 'CONNECTION_FORCED',

@@ -36,14 +36,17 @@ export const exchangeMethods: Handlers = {
 function declare(channel: Channel, name: string, method: Fields<'exchange.declare'>): void {
   const { host, permit } = channel.session
   permit.toDeclare('exchange', name, method.arguments)
-  const isNew = host.exchanges.declare({
-    name,
-    type: method.type,
-    isDurable: method.durable,
-    isAutoDelete: method.autoDelete,
-    isInternal: method.internal,
-    arguments: method.arguments,
-  })
+  const isNew = host.exchanges.declare(
+    {
+      name,
+      type: method.type,
+      isDurable: method.durable,
+      isAutoDelete: method.autoDelete,
+      isInternal: method.internal,
+      arguments: method.arguments,
+    },
+    permit.login.name,
+  )
   if (isNew && method.durable)
     channel.defined(
       'exchange.declare',

@@ -26,8 +26,8 @@ export class Session {
   readonly #links = new Map<number, Link>()
 
   constructor(container: Container, number: number, begin: Reader) {
+    container.client.peer.chargeOf('consumers').take(ITEM_BYTES)
     this.#channel = new Channel(container, number, begin)
-    container.client.peer.countMemory(ITEM_BYTES)
     this.#reply((channel) =>
       channel.frame(D.begin).int16(T.ushort, number).uint(0).uint(WINDOW).uint(WINDOW).uint(HANDLE_MAX),
     )
@@ -59,7 +59,7 @@ export class Session {
   release(): void {
     this.#channel.unsettled.clear()
     for (const link of this.#links.values()) this.#remove(link).end()
-    this.#channel.container.client.peer.countMemory(-ITEM_BYTES)
+    this.#channel.container.client.peer.chargeOf('consumers').count(-ITEM_BYTES)
   }
 
   #attach(attach: Attach): void {
@@ -69,10 +69,10 @@ export class Session {
       throw new Violation('connection:framing-error', `a handle must be 0 to ${HANDLE_MAX}, got ${handle}`)
     if (this.#links.has(handle))
       throw new Violation('session:handle-in-use', `the handle ${handle} is in use`)
+    peer.chargeOf('consumers').take(ITEM_BYTES + 2 * bytes)
     const Incoming = isCoordinator ? CoordinatorLink : ProducerLink
     const link = new (isReceiver ? ConsumerLink : Incoming)(this.#channel, attach)
     this.#links.set(handle, link)
-    peer.countMemory(ITEM_BYTES + 2 * bytes)
     peer.countSlowRequest()
     link.open()
   }
@@ -80,7 +80,7 @@ export class Session {
   #remove(link: Link): Link {
     const { peer } = this.#channel.container.client
     this.#links.delete(link.handle)
-    peer.countMemory(-ITEM_BYTES - 2 * link.attach.bytes)
+    peer.chargeOf('consumers').count(-ITEM_BYTES - 2 * link.attach.bytes)
     peer.countSlowRequest()
     return link
   }

@@ -9,6 +9,7 @@ import type { ValuesOf } from '../../../base/setting.ts'
 import { SILENT_LOG } from '../../../base/silent-log.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../../transport/connection-budget.ts'
+import type { MemoryLimits } from '../../../transport/memory-budget.ts'
 import type { Gateway, GatewayContext } from '../gateway.ts'
 import type { SettingTable } from '../protocol.ts'
 
@@ -17,7 +18,8 @@ const ADDRESS = { host: '10.0.0.1', port: 5672 }
 const MIB = 2 ** 20
 
 export interface TestGatewayOptions extends NonNullable<Parameters<typeof BrokerFixture.open>[0]> {
-  readonly memoryBytesMax?: number
+  /** See `MemoryLimits`. */
+  readonly memory?: Partial<MemoryLimits>
 }
 
 export function fallbacksOf<Table extends SettingTable>(table: Table): ValuesOf<Table> {
@@ -37,15 +39,14 @@ export abstract class TestGateway {
   readonly budget: ConnectionBudget
   abstract readonly gateway: Gateway
 
-  protected constructor({ memoryBytesMax, ...options }: TestGatewayOptions) {
+  protected constructor({ memory, ...options }: TestGatewayOptions) {
     const { clock, disk } = this
     const host = testHost(disk, clock, { ...SILENT_LOG, error: (...line) => this.errors.push(line) })
     const store = { commitLogFileBytes: 4 * MIB, consumeQueueFileBytes: 20_000, ...options.store }
-    this.test = BrokerFixture.open({ ...options, host, store })
-    this.budget = new ConnectionBudget(clock, {
-      ...CONNECTION_CAPS,
-      ...(memoryBytesMax && { memoryBytesMax }),
-    })
+    const limits = { bufferBytes: 128 * MIB, ...memory }
+    this.budget = new ConnectionBudget(clock, { ...CONNECTION_CAPS, memory: limits })
+    const heapBudget = this.budget.memory.heap
+    this.test = BrokerFixture.open({ ...options, host: { ...host, heapBudget }, store })
   }
 
   protected get context(): Omit<GatewayContext, 'cluster'> {

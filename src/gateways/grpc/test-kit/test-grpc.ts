@@ -103,7 +103,7 @@ export class TestGrpc {
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
       ...CONNECTION_CAPS,
-      ...(memoryBytesMax && { memoryBytesMax }),
+      ...(memoryBytesMax && { memory: { bufferBytes: memoryBytesMax } }),
     })
     const cluster: GrpcCluster = {
       routeOf: async (topic) => {

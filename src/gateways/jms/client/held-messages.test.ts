@@ -8,7 +8,7 @@ describe('HeldLimit', () => {
     const ignore = () => undefined
     const delivery = { isRedelivered: false, returnCount: 0, ack: ignore, reject: ignore, release: ignore }
     let calls = 0
-    const limit = new HeldLimit(() => calls++, 3)
+    const limit = new HeldLimit({ hold: ignore }, () => calls++, 3)
     const [one, other] = [new HeldMessages(limit), new HeldMessages(limit)]
     for (const tag of [1, 2]) one.add(tag, delivery)
     other.add(3, delivery)

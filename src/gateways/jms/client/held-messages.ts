@@ -1,5 +1,6 @@
 import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { Delivery } from '../../../broker/queues/model/receiver.ts'
+import type { SendWindow } from '../../contract/send-window.ts'
 import type { Seen, Verdict } from '../model/requests.ts'
 import { settle, type Transaction } from './transaction.ts'
 
@@ -9,15 +10,23 @@ const HELD_MAX = 1_000_000
 /** Limits the held messages of all consumers of a connection. */
 export class HeldLimit {
   room: number
+  readonly #window: Pick<SendWindow, 'hold'>
   readonly #onRoom: () => void
 
   /** @param onRoom called when `room` rises from 0 */
-  constructor(onRoom: () => void, countMax = HELD_MAX) {
+  constructor(window: Pick<SendWindow, 'hold'>, onRoom: () => void, countMax = HELD_MAX) {
+    this.#window = window
     this.room = countMax
     this.#onRoom = onRoom
   }
 
+  take(): void {
+    this.room--
+    this.#window.hold(1)
+  }
+
   free(count: number): void {
+    this.#window.hold(-count)
     const wasFull = this.room <= 0
     this.room += count
     if (wasFull && this.room > 0) this.#onRoom()
@@ -41,7 +50,7 @@ export class HeldMessages {
 
   add(tag: number, delivery: Delivery): void {
     this.#all.set(tag, delivery)
-    this.#limit.room--
+    this.#limit.take()
   }
 
   /** @returns whether it was held */

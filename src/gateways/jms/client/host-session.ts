@@ -39,7 +39,9 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
   readonly destinations: Destinations = new Destinations(this)
   readonly subscriptions: Subscriptions = new Subscriptions(this, this.destinations)
   readonly consumers = new Set<JmsConsumer>()
-  readonly heldLimit: HeldLimit = new HeldLimit(() => this.parts.turn.addWork(() => this.resumeConsumers()))
+  readonly heldLimit: HeldLimit = new HeldLimit(this.window, () =>
+    this.parts.turn.addWork(() => this.resumeConsumers()),
+  )
   readonly transactions = new Set<Transaction>()
   readonly dispatch: Dispatch = {
     tag: 0,
@@ -82,6 +84,10 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     this.#connectedMs = broker.host.clock.nowMs()
     this.#claims = [ofConnection, ofClient].filter(Boolean)
     for (const key of this.#claims) holders.set(key, this)
+  }
+
+  get user(): string {
+    return this.permit.login.name
   }
 
   get caller(): Caller {

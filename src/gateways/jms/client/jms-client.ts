@@ -89,7 +89,7 @@ export class JmsClient<Token> extends HostSession<Token> {
 
   /** @param keepsDelivered whether the client itself delivers its messages again after a rollback */
   begin(keepsDelivered: boolean): Transaction {
-    const transaction = new Transaction(this.peer, keepsDelivered)
+    const transaction = new Transaction(this.peer.chargeOf('transactions'), this.window, keepsDelivered)
     this.transactions.add(transaction)
     return transaction
   }

@@ -20,7 +20,7 @@ import { QueueReader, type ReaderOwner } from './queue-reader.ts'
 import type { Subscriptions } from './subscriptions.ts'
 
 /** An estimate for the memory budget. */
-const READER_BYTES = 512
+const READER_BYTES = 1024
 
 export interface ConsumerOwner extends Session {
   readonly destinations: Destinations
@@ -53,8 +53,8 @@ export class JmsConsumer implements ReaderOwner {
     this.held = new HeldMessages(session.heldLimit)
     this.#sink = sink
     this.#topics = order.destinations.filter((each) => exchangeOf(each) !== '')
+    session.peer.chargeOf('consumers').take(this.#ownBytes)
     session.consumers.add(this)
-    session.peer.countMemory(this.#ownBytes)
     try {
       this.#open()
     } catch (error) {
@@ -94,7 +94,7 @@ export class JmsConsumer implements ReaderOwner {
   /** See `HeldMessages.closing`. */
   close(seen?: Seen, returned?: (tag: number) => void): void {
     if (!this.session.consumers.delete(this)) return
-    this.session.peer.countMemory(-this.#ownBytes)
+    this.session.peer.chargeOf('consumers').count(-this.#ownBytes)
     this.#stopWatching?.()
     void this.session.parts.broker.queues.inSlices(this.held.closing(seen, returned), this.readers.keys())
     for (const reader of this.readers.values()) this.#remove(reader)
@@ -194,14 +194,17 @@ export class JmsConsumer implements ReaderOwner {
 
   #add(queue: Queue, destination: Destination | undefined): void {
     if (this.readers.has(queue)) return
+    const charge = this.session.peer.chargeOf('consumers')
+    // the queue of a topic was created for this reader, and ends only with it
+    if (destination) charge.check(READER_BYTES)
     this.readers.set(queue, new QueueReader(this, queue, destination))
-    this.session.peer.countMemory(READER_BYTES)
+    charge.count(READER_BYTES)
   }
 
   #remove({ destination, queue, subscription }: QueueReader): void {
     const { queues } = this.session.parts.broker
     this.readers.delete(queue)
-    this.session.peer.countMemory(-READER_BYTES)
+    this.session.peer.chargeOf('consumers').count(-READER_BYTES)
     subscription.cancel()
     if (!destination && !this.order.subscription && queues.isServing) queues.delete(queue)
   }

@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { Charge, HeapBudget } from '../../../base/heap-budget.ts'
 import { HeldLimit, HeldMessages } from './held-messages.ts'
 import { Transaction } from './transaction.ts'
 
 describe('Transaction', () => {
   it('counts and limits its acknowledgements', () => {
-    let bytes = 0
-    const transaction = new Transaction(
-      {
-        countMemory: (more) => {
-          bytes += more
-        },
+    const charge = new Charge(new HeapBudget(), 'transactions')
+    let count = 0
+    const window = {
+      hold: (more: number) => {
+        count += more
       },
-      false,
-    )
-    const held = new HeldMessages(new HeldLimit(() => undefined))
+    }
+    const transaction = new Transaction(charge, window, false)
+    const held = new HeldMessages(new HeldLimit(window, () => undefined))
     const ignore = () => undefined
     const delivery = { isRedelivered: false, returnCount: 0, ack: ignore, reject: ignore, release: ignore }
     assert.throws(() => {
@@ -23,8 +23,8 @@ describe('Transaction', () => {
         held.settle(tag, 'consumed', transaction)
       }
     }, /more than 1000000 acknowledgements/)
-    assert.ok(bytes > 100_000_000 && transaction.failure)
+    assert.ok(count > 1_000_000 && transaction.failure)
     transaction.end(false)
-    assert.deepEqual([bytes, held.count], [0, 1])
+    assert.deepEqual([charge.bytes, count, held.count], [0, 1, 1])
   })
 })

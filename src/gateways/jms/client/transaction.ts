@@ -1,12 +1,11 @@
+import type { Charge } from '../../../base/heap-budget.ts'
 import { TRANSACTION_BYTES_MAX } from '../../../broker/exchanges/host-publisher.ts'
 import type { Delivery } from '../../../broker/queues/model/receiver.ts'
-import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import type { SendWindow } from '../../contract/send-window.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { Sending, Verdict } from '../model/requests.ts'
 
 const SETTLEMENTS_MAX = 1_000_000
-/** An estimate, with the delivery. */
-const SETTLEMENT_BYTES = 128
 /** An estimate of the objects of a transaction, or of one of its messages. */
 const ITEM_BYTES = 256
 
@@ -26,22 +25,25 @@ export class Transaction {
   failure: Refusal | undefined
   /** Whether a rollback leaves the messages with their consumers, instead of delivering them again. */
   readonly #keepsDelivered: boolean
-  readonly #peer: Pick<PeerConnection, 'countMemory'>
+  readonly #charge: Charge
+  readonly #window: Pick<SendWindow, 'hold'>
   #bytes = 0
 
-  constructor(peer: Pick<PeerConnection, 'countMemory'>, keepsDelivered: boolean) {
-    this.#peer = peer
+  /** @throws MqError outOfMemory */
+  constructor(charge: Charge, window: Pick<SendWindow, 'hold'>, keepsDelivered: boolean) {
+    this.#charge = charge
+    this.#window = window
     this.#keepsDelivered = keepsDelivered
-    this.#count(ITEM_BYTES)
+    this.#take(ITEM_BYTES)
   }
 
   /** @param nowMs the engine's time, from which the message lives */
   add(sending: Sending, nowMs: number): void {
-    checkRoom(sending, this.#bytes - this.settlements.length * SETTLEMENT_BYTES)
+    checkRoom(sending, this.#bytes)
+    this.#take((ITEM_BYTES + sending.message.wholeBytes) * sending.destinations.length)
     const copy = copyOf(sending)
     copy.message.storedMs = nowMs
     this.sendings.push(copy)
-    this.#count((ITEM_BYTES + sending.message.wholeBytes) * sending.destinations.length)
   }
 
   /** Above the limit, the message returns to its holder, and the commit will fail. */
@@ -55,21 +57,23 @@ export class Transaction {
       throw this.failure
     }
     this.settlements.push(settlement)
-    this.#count(SETTLEMENT_BYTES)
+    this.#window.hold(1)
   }
 
   end(isCommitted: boolean): void {
+    this.#window.hold(-this.settlements.length)
     for (const { delivery, holder, tag, verdict } of this.settlements.splice(0)) {
       if (!isCommitted && this.#keepsDelivered) holder.takeBack(tag, delivery)
       else settle(delivery, isCommitted ? verdict : 'returned')
     }
     this.sendings.length = 0
-    this.#count(-this.#bytes)
+    this.#charge.count(-this.#bytes)
+    this.#bytes = 0
   }
 
-  #count(bytes: number): void {
+  #take(bytes: number): void {
+    this.#charge.take(bytes)
     this.#bytes += bytes
-    this.#peer.countMemory(bytes)
   }
 }
 

@@ -47,6 +47,7 @@ const BY_KIND: Readonly<Partial<Record<ErrorKind, Reason>>> = {
   noPermission: 'security',
   subscriptionParseFailed: 'selector',
   busy: 'resource',
+  outOfMemory: 'resource',
   notWritable: 'resource',
   notMaster: 'unavailable',
   notLeader: 'unavailable',

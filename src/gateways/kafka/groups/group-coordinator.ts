@@ -1,4 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
+import { lackOfMemory } from '../../../base/heap-budget.ts'
 import { StepRunner, type Steps } from '../../../base/steps.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -57,6 +58,7 @@ export class GroupCoordinator {
   readonly #live = new Map<string, LiveGroup>()
   #restoring: StepRunner | undefined
   readonly #unused: UnusedGroups
+  readonly #untrack: () => void
   #unwatch: (() => void) | undefined
   /** Of all live groups. */
   #bytes = 0
@@ -66,6 +68,7 @@ export class GroupCoordinator {
     const { broker } = parts
     this.#parts = parts
     this.#kinds = kinds
+    this.#untrack = broker.memory.track({ consumers: () => this.#bytes })
     this.fetching = new FetchingGroups(broker.offsets)
     this.owners = new OwnerLinks(parts, (owner) => this.#evictReadersOf(owner))
     this.remote = new RemoteMembers({ ...parts, fetching: this.fetching }, this.owners)
@@ -197,6 +200,7 @@ export class GroupCoordinator {
     this.remote.stop()
     this.owners.stop()
     this.#unwatch?.()
+    this.#untrack()
     this.#restoring?.stop()
     this.#unused.stop()
     for (const live of this.#live.values()) live.end()
@@ -338,8 +342,12 @@ export class GroupCoordinator {
       const reason = `the subscriptions of a group, and its assignments, may have at most ${GROUP_BYTES_MAX} bytes, got ${groupBytes}`
       return { error: 'GROUP_MAX_SIZE_REACHED', reason }
     }
-    if (moreBytes <= 0 || this.#bytes + moreBytes <= ALL_BYTES_MAX) return undefined
-    const reason = `the members of all Kafka groups may take at most ${ALL_BYTES_MAX} bytes`
+    if (moreBytes <= 0) return undefined
+    let reason = `the members of all Kafka groups may take at most ${ALL_BYTES_MAX} bytes`
+    if (this.#bytes + moreBytes <= ALL_BYTES_MAX) {
+      if (this.#parts.broker.memory.admits('consumers', moreBytes, { isTransient: true })) return undefined
+      reason = lackOfMemory('consumers')
+    }
     return { error: 'COORDINATOR_NOT_AVAILABLE', reason }
   }
 

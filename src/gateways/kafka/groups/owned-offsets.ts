@@ -48,6 +48,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
       const queue = { topic: each.topic, queueId: topic?.queueOf(each.partition) ?? -1 }
       if (queue.queueId < 0) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (!parts.broker.canStoreOffsets) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+      if (each.offset !== NO_COMMIT.offset) parts.broker.offsets.forUse(group, each.topic)
       parts.state.kafkaOffsets.commit(group, queue, each)
       parts.state.offsetReplaced(group, queue)
       return ErrorCode.NONE

@@ -1,3 +1,4 @@
+import type { Estimates } from '../../../base/heap-budget.ts'
 import { SparseLog } from '../../../base/sparse-log.ts'
 import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
 import type { BrokerFeature, SpaceHolder, Takeover } from '../../../broker/lifecycle/broker-feature.ts'
@@ -25,6 +26,7 @@ const RANDOM_ID_LEVEL = 4
  * copy the tables of its master, and end the transactions that hold up other consumers.
  */
 export class KafkaState implements BrokerFeature {
+  readonly estimates: Estimates
   readonly groupConfigs: StoredGroupConfigs
   readonly kafkaGroups: KafkaGroups
   readonly kafkaOffsets: KafkaOffsets
@@ -57,6 +59,7 @@ export class KafkaState implements BrokerFeature {
       slots,
     })
     this.#broker = broker
+    this.estimates = transactions.estimates
     this.groupConfigs = new StoredGroupConfigs(broker)
     this.kafkaGroups = kafkaGroups
     this.kafkaOffsets = kafkaOffsets

@@ -1,4 +1,5 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
+import type { Estimates, HeapBudget } from '../../../base/heap-budget.ts'
 import type { Timer } from '../../../base/host.ts'
 import { type LogEnd, LoggedTable } from '../../../broker/metadata/logged-table.ts'
 import type { StoredTable } from '../../../broker/metadata/metadata.ts'
@@ -43,6 +44,9 @@ const BRANCH_KEPT_MS = 3_600_000
 /** Limit of the queues and offsets of all open transactions. */
 const OPEN_BYTES_MAX = 64 * 1024 * 1024
 
+/** An estimate of the memory of a transactional id. */
+export const ID_BYTES = 512
+
 /** An id that was idle for longer gets a new promise only with its next transaction. */
 const RENEWED_IDLE_MS_MAX = 3_600_000
 
@@ -56,6 +60,7 @@ const GRACE_MS = 5000
 interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts, LostRecordsParts {
   readonly confirmations: Confirmations
   readonly ids: ProducerIds
+  readonly memory: HeapBudget
   readonly promises: CopyPromises
   readonly slots: Slots
   readonly obsolete: ObsoleteRecords
@@ -74,6 +79,10 @@ interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts, LostR
 export class ProducerTransactions {
   readonly pendingOffsets: PendingOffsets = new PendingOffsets(() => this.#offsetCancelled())
   readonly promises: CopyPromises
+  readonly estimates: Estimates = {
+    producers: () => this.all.size * ID_BYTES,
+    transactions: () => this.#open.weight,
+  }
   /** Read at each use. */
   settings: { readonly kafkaTransactionalIdExpirationMs: number } = {
     kafkaTransactionalIdExpirationMs: ID_EXPIRATION_MS,
@@ -440,8 +449,11 @@ export class ProducerTransactions {
   }
 
   #checkRoom(state: TransactionState): void {
-    if (mayGrow(state) && this.#open.weight > OPEN_BYTES_MAX)
-      throw new MqError('busy', 'the open transactions have too many partitions and offsets. Try again')
+    if (mayGrow(state) && this.#open.weight > Math.min(OPEN_BYTES_MAX, this.#parts.memory.cacheBytesMax))
+      throw new MqError(
+        'busy',
+        'the open transactions have too many partitions and offsets (memoryBytesMax). Try again',
+      )
   }
 
   /**

@@ -73,7 +73,7 @@ export class TestKafka {
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
       ...CONNECTION_CAPS,
-      ...(memoryBytesMax && { memoryBytesMax }),
+      ...(memoryBytesMax && { memory: { bufferBytes: memoryBytesMax } }),
     })
     const { budget, cluster, settings } = this
     broker.feature(kafkaState).producerTransactions.settings = settings

@@ -3,6 +3,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
+import { ID_BYTES } from '../state/producer-transactions.ts'
 import type { TransactionState } from '../state/transaction-state.ts'
 
 /** The part of the limit that one search frees. */
@@ -49,7 +50,7 @@ export class IdLimit {
       if (!(await this.#search) && this.#isFull)
         throw new Refusal(
           ErrorCode.POLICY_VIOLATION,
-          `all ${this.#parts.settings.kafkaTransactionalIdsMax} transactional ids are in use. Raise kafkaTransactionalIdsMax`,
+          `all ${this.#countMax} transactional ids are in use. Raise kafkaTransactionalIdsMax or memoryBytesMax`,
         )
     }
     this.#addingCount++
@@ -69,15 +70,19 @@ export class IdLimit {
   }
 
   get #excess(): number {
-    const { settings, state } = this.#parts
-    return state.producerTransactions.all.size + this.#addingCount - settings.kafkaTransactionalIdsMax
+    return this.#parts.state.producerTransactions.all.size + this.#addingCount - this.#countMax
+  }
+
+  get #countMax(): number {
+    const { broker, settings } = this.#parts
+    return Math.min(settings.kafkaTransactionalIdsMax, Math.floor(broker.memory.cacheBytesMax / ID_BYTES))
   }
 
   /** @returns whether another search may find more */
   *#freeing(): Steps<boolean> {
-    const { log, settings } = this.#parts
+    const { log } = this.#parts
     const { producerTransactions: transactions } = this.#parts.state
-    const wantedCount = this.#excess + Math.ceil(settings.kafkaTransactionalIdsMax * FREED_PART)
+    const wantedCount = this.#excess + Math.ceil(this.#countMax * FREED_PART)
     const spared = new Set(this.#latest.values())
     let oldest: TransactionState[] = []
     const trim = (): void => {

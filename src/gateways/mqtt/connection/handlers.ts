@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { PublishResult } from '../../../broker/sessions/model/client.ts'
+import { PUBLISH_LIMITS } from '../../../broker/sessions/model/limits.ts'
 import { isValidFilter } from '../../../broker/sessions/model/names.ts'
 import { CLIENT_ONLY } from '../../contract/send-window.ts'
 import { ackOf, readCode, readEnd } from '../codec/acks.ts'
@@ -104,10 +105,7 @@ function publish(
 function confirm(device: Device, type: number, packetId: number, result: PublishResult): void {
   const { level, replies } = device
   if (result === 'overLimit' && level < 5)
-    throw new MqttError(
-      'quotaExceeded',
-      'a PUBLISH exceeds mqttLevelsMax, mqttRetainedMax or mqttStateBytesMax',
-    )
+    throw new MqttError('quotaExceeded', `a PUBLISH exceeds ${PUBLISH_LIMITS}`)
   if (result === 'denied' && !device.checkLogin()) return
   // some clients take each code in PUBREC for a failure
   const code = result === 'noSubscribers' && type === PUBREC ? REASONS.success : CODES[result]

@@ -10,6 +10,7 @@ import type { Recipient } from '../codec/publish-writer.ts'
 const REASON_BY_KIND: Readonly<Partial<Record<ErrorKind, Reason>>> = {
   noPermission: 'notAuthorized',
   busy: 'serverBusy',
+  outOfMemory: 'quotaExceeded',
   notWritable: 'quotaExceeded',
   notSupported: 'serverUnavailable',
   notMaster: 'serverUnavailable',

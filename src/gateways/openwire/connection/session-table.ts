@@ -26,8 +26,10 @@ export class SessionTable<T> {
   add({ session, value }: Required<Scope>, create: () => T): void {
     const entries = this.#sessions.get(session) ?? new Map<number, T>()
     if (entries.has(value)) return
+    const charge = this.#peer.chargeOf('consumers')
+    charge.check(ENTRY_BYTES)
     this.#sessions.set(session, entries.set(value, create()))
-    this.#peer.countMemory(ENTRY_BYTES)
+    charge.count(ENTRY_BYTES)
   }
 
   remove({ session, value }: Scope): T[] {
@@ -41,7 +43,7 @@ export class SessionTable<T> {
     if (!entry) return []
     entries.delete(value)
     if (entries.size === 0) this.#sessions.delete(session)
-    this.#peer.countMemory(-ENTRY_BYTES)
+    this.#peer.chargeOf('consumers').count(-ENTRY_BYTES)
     return [entry]
   }
 }

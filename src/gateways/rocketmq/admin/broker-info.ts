@@ -2,7 +2,7 @@ import { asLocalChange, asQuery, type Declarations } from '../../../auth/request
 import { both, ifPresent, onCluster, onGroup, onTopic } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { QueueRange } from '../../../broker/admin/queue-range.ts'
-import { runtimeInfo } from '../../../broker/admin/runtime-info.ts'
+import { memoryInfo, runtimeInfo } from '../../../broker/admin/runtime-info.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { clientCounts } from '../../../broker/clients/client-counts.ts'
 import type { NameClaim } from '../../../cluster/registration/name-claim.ts'
@@ -67,7 +67,8 @@ export function brokerInfoHandlers(
       // mqadmin prints all fields, and shall print the same as with RocketMQ. Older tools, such as
       // rocketmq-exporter, need this one
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')
-      if (request.optionalText(EXTENDED_INFO) === 'true') extend(info, broker, extendedFacts())
+      if (request.optionalText(EXTENDED_INFO) === 'true')
+        extend(info, broker, { ...extendedFacts(), ...Object.fromEntries(memoryInfo(broker)) })
       if (claim.conflict !== undefined) info.set(SAME_NAME_INFO, claim.conflict)
       for (const { error, namesrv } of broker.registrations())
         if (error !== undefined) info.set(UNREGISTERED_INFO + namesrv, error)

@@ -38,7 +38,7 @@ export class AckIds<Holder> {
     this.#byId.set(id, entry)
     this.#byTag.set(tag, entry)
     if (isPerDelivery && plain !== '') this.#byMessage.add(messageIdIn(id), entry)
-    this.#peer.countMemory(entryBytes(id))
+    this.#peer.chargeOf('deliveries').count(entryBytes(id))
     return id
   }
 
@@ -62,7 +62,7 @@ export class AckIds<Holder> {
     this.#byTag.delete(tag)
     this.#byId.delete(entry.id)
     this.#byMessage.delete(messageIdIn(entry.id), entry)
-    this.#peer.countMemory(-entryBytes(entry.id))
+    this.#peer.chargeOf('deliveries').count(-entryBytes(entry.id))
   }
 }
 

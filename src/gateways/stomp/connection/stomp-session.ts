@@ -103,14 +103,14 @@ export class StompSession {
     if (this.#transactions.has(name))
       throw new Refusal('invalid', 'a transaction with that name is already open')
     this.#transactions.set(name, this.#client.begin(true))
-    this.#client.peer.countMemory(entryBytes(name))
+    this.#client.peer.chargeOf('transactions').count(entryBytes(name))
   }
 
   #take(headers: Headers, isCommitted: boolean): Transaction {
     const name = required(headers, 'transaction')
     const transaction = this.#named(name)
     this.#transactions.delete(name)
-    this.#client.peer.countMemory(-entryBytes(name))
+    this.#client.peer.chargeOf('transactions').count(-entryBytes(name))
     this.#subscribers.release(transaction, isCommitted)
     return transaction
   }

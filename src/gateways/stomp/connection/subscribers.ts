@@ -91,7 +91,7 @@ export class Subscribers {
   #open(order: StompOrder): void {
     this.#close(order.tag)
     this.#byId.set(order.tag, new Subscriber(this, order))
-    this.client.peer.countMemory(bytesOf(order))
+    this.client.peer.chargeOf('consumers').count(bytesOf(order))
   }
 
   #close(id: string): void {
@@ -100,7 +100,7 @@ export class Subscribers {
     subscriber.close()
     this.#byId.delete(id)
     this.#implicit.delete(id)
-    this.client.peer.countMemory(-bytesOf(subscriber.order))
+    this.client.peer.chargeOf('consumers').count(-bytesOf(subscriber.order))
   }
 }
 

@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Charge, HeapBudget, type MemoryKind, type Requester } from './heap-budget.ts'
+
+const MIB = 2 ** 20
+const LIMIT = 100 * MIB
+
+function setUp(loadedBytes = 0) {
+  const budget = new HeapBudget(LIMIT)
+  const state: Partial<Record<MemoryKind, number>> = { sessions: loadedBytes }
+  budget.track({ sessions: () => state.sessions ?? 0, topics: () => state.topics ?? 0 })
+  budget.loaded()
+  /** Adds items until one is refused, and returns their size. */
+  const fill = (kind: MemoryKind, requester?: Requester) => {
+    let bytes = 0
+    for (; budget.admits(kind, 4096, requester); bytes += 4096) state[kind] = (state[kind] ?? 0) + 4096
+    return bytes
+  }
+  const hold = (kind: MemoryKind) => {
+    const charge = new Charge(budget, kind)
+    while (charge.hasRoom) charge.count(4096)
+    return charge
+  }
+  return { budget, fill, hold, state }
+}
+
+describe('HeapBudget', () => {
+  it('leaves room for other kinds and other users, and for traffic', () => {
+    const { budget, fill, hold } = setUp()
+    assert.ok(fill('sessions', { user: 'greedy' }) > 0.65 * LIMIT)
+    assert.ok(budget.percent >= 85 && budget.percent <= 90)
+    assert.throws(() => budget.admit('sessions', 4096, { user: 'greedy' }), /more sessions .*memoryBytesMax/)
+    assert.ok(fill('sessions', { user: 'other' }) > MIB)
+    assert.ok(fill('topics', { user: 'greedy' }) > MIB)
+    assert.ok(fill('sessions', { user: 'greedy', isTransient: true }) > 5 * MIB)
+    assert.ok(hold('deliveries').bytes > 0.1 * LIMIT)
+  })
+
+  it('gives each further connection some room, and a first item in any case', () => {
+    const { budget, hold } = setUp()
+    const sizes = Array.from({ length: 2000 }, () => hold('deliveries').bytes)
+    assert.ok((sizes[0] ?? 0) > 0.85 * LIMIT && (sizes[1] ?? 0) > MIB)
+    assert.ok(sizes.every((bytes) => bytes >= 4096))
+    assert.throws(() => new Charge(budget, 'transactions').take(MIB), { kind: 'outOfMemory' })
+  })
+
+  it('serves a store above its limit, and refuses only what would be stored', () => {
+    const { budget, fill, hold, state } = setUp(1.4 * LIMIT)
+    assert.equal(fill('topics'), 0)
+    assert.ok(budget.percent > 100)
+    assert.ok(hold('deliveries').bytes > 0.1 * LIMIT)
+    const transientBytes = fill('sessions', { isTransient: true })
+    assert.ok(transientBytes > 0.05 * LIMIT && transientBytes < 0.1 * LIMIT)
+    state.sessions = 0
+    assert.ok(fill('topics') > 0.5 * LIMIT)
+  })
+
+  it('counts the heap that no estimate explains', () => {
+    const { budget, fill } = setUp(10 * MIB)
+    budget.measured(122 * MIB)
+    assert.equal(budget.usage().other, 80 * MIB)
+    assert.equal(fill('topics'), 0)
+    budget.measured(20 * MIB)
+    assert.equal(budget.usage().other, 0)
+  })
+
+  it('forgets what has ended', () => {
+    const { budget, hold } = setUp()
+    const charge = hold('deliveries')
+    const untrack = budget.track({ users: () => MIB })
+    charge.close()
+    charge.count(-4096)
+    untrack()
+    assert.deepEqual(new Set(Object.values(budget.usage())), new Set([0]))
+  })
+})
