@@ -75,7 +75,7 @@ class Rule {
 
   allows(name: string): boolean {
     if (!this.#pattern || this.#allowed.has(name)) return true
-    if (!this.#pattern.test(name)) return false
+    if (!this.#pattern.search(name)) return false
     if (this.#allowed.size >= RESULTS_MAX) this.#allowed.clear()
     this.#allowed.add(copiedString(name))
     return true

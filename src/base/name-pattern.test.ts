@@ -12,7 +12,7 @@ describe('NamePattern', () => {
       ['^[(|*]\\\\A$', '|\\A', 'A'],
     ] as const) {
       const pattern = new NamePattern(source)
-      assert.deepEqual([pattern.test(found), pattern.test(other), pattern.isTooSlow], [true, false, false])
+      assert.deepEqual([pattern.search(found), pattern.search(other)], [true, false])
     }
   })
 
@@ -21,10 +21,46 @@ describe('NamePattern', () => {
       assert.throws(() => new NamePattern(source), { kind: 'invalidParameter' }, source)
   })
 
-  it('ends exponential and polynomial searches [sweep]', () => {
-    for (const source of ['^(a+)+$', `^${'a*'.repeat(12)}$`, `^${'(a|\\w)'.repeat(60)}$`]) {
+  it('decides names for which backtracking would take exponential or polynomial time', () => {
+    for (const source of [
+      '^(a+)+$',
+      '(?i)^([A-Z]+\\.?)+$',
+      `^${'a*'.repeat(12)}$`,
+      `^${'(a|\\w)'.repeat(60)}$`,
+    ]) {
       const pattern = new NamePattern(source)
-      assert.deepEqual([pattern.test(`${'a'.repeat(200)}!`), pattern.isTooSlow], [false, true], source)
+      const results = [`${'a'.repeat(200)}!`, 'a'.repeat(60)].map((name) => pattern.search(name))
+      assert.deepEqual(results, [false, true], source)
     }
+    assert.equal(new NamePattern('^(a+)+$|!').search(`${'a'.repeat(200)}!`), true)
+  })
+
+  it('ends a slow search with lookaround or a back reference, and still decides other names', () => {
+    for (const source of ['^(?!b)(a+)+$', '^(a+)+\\1$']) {
+      const pattern = new NamePattern(source)
+      const results = [`${'a'.repeat(200)}!`, 'aa', 'b'].map((name) => pattern.search(name))
+      assert.deepEqual(results, [undefined, true, false], source)
+    }
+  })
+
+  it("has JavaScript's results where RE2 has others", () => {
+    const atoms =
+      String.raw`. \s \S \w \W \b \B [^a] [\b] [\d-x] [[:^alpha:]] \x{41} \xb5 \u0041 \cA \0 \12 \C [\pL] [\Q.\E]
+      a{01} a{1,02} a{,2} k s ß µ K 😀? [一-ｚ] \/ \- (?<n>a) (?<!a). \u{2} (?:a|) $ ^`.split(/\s+/)
+    const names = [
+      ...'aAkKsSxCpLQ8-./] \t\n\r\v\b\0\x01\xa0\u2028\ufeffſKẞμ订😀',
+      '',
+      'a{01}',
+      'a{,2}',
+      'aa',
+      'a]',
+    ]
+    for (const atom of atoms)
+      for (const flags of ['', 'i']) {
+        const body = `^(${atom})+$`
+        const [pattern, expected] = [new NamePattern(flags ? `(?i)${body}` : body), new RegExp(body, flags)]
+        for (const name of names)
+          assert.equal(pattern.search(name), expected.test(name), `${pattern.source} ${JSON.stringify(name)}`)
+      }
   })
 })

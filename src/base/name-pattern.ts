@@ -1,11 +1,12 @@
 import { MqError, messageOf } from './errors.ts'
 import { firstIndex } from './first-index.ts'
+import { linearSearch } from './host/real/linear-pattern.ts'
 import { timedSearch } from './host/real/timed-search.ts'
 
 const SOURCE_LENGTH_MAX = 8192
 const NAME_LENGTH_MAX = 255
 
-/** A search that cannot take more steps runs without a time limit, which would cost more than most searches. */
+/** A search that cannot take more steps uses V8 without a time limit, which is the cheapest way. */
 const UNTIMED_STEPS_MAX = 10_000_000
 
 /** The later attempts are for a machine that has paused the process. */
@@ -17,17 +18,28 @@ const TOKENS = /\\.|\[(?:\\.|[^\\\]])*\]|\(\?|\)[*+{]|./gs
 /** Tokens that JavaScript accepts, but with another meaning than in PCRE. */
 const FOREIGN = /^\\[aAeEgGhHKNpPQRVXzZ]|^\[\^?\]|^\[.*\[:\w+:\]/
 
+/** Syntax that RE2 accepts with another meaning. */
+const SYNTAX_UNLIKE_RE2 = /\\[\dcCpPQu]|\\x\{|\[:|[{,]0\d|\(\?[^:<]/
+
+/** Characters that RE2 matches differently: with `.`, with `\s`, or as one half of a pair. */
+const UNLIKE_RE2 = /[^\S \t\n\f]|[\ud800-\udfff]/
+/** RE2 also folds the case of other letters than ASCII differently. */
+const FOLDED_UNLIKE_RE2 = /[^ -~]/
+
 /** A user's regular expression, whose search takes a bounded time. */
 export class NamePattern {
   readonly source: string
   readonly #expression: RegExp
   readonly #timedFromLength: number
-  #isTooSlow = false
+  readonly #unlike: RegExp
+  /** Compiled for the first name that needs it. Null if re2js cannot be used. */
+  #linear: ((name: string) => boolean) | null | undefined
 
   /** @throws MqError invalidParameter */
   constructor(source: string) {
     const body = source.replace(/^\(\?i\)/, '')
     this.source = source
+    this.#unlike = body === source ? UNLIKE_RE2 : FOLDED_UNLIKE_RE2
     try {
       if (source.length > SOURCE_LENGTH_MAX)
         throw new RangeError(`longer than ${SOURCE_LENGTH_MAX} characters`)
@@ -38,7 +50,7 @@ export class NamePattern {
       const isTimed = (length: number): boolean => stepsMaxOf(tokens, length) > UNTIMED_STEPS_MAX
       this.#timedFromLength = firstIndex(0, NAME_LENGTH_MAX + 1, isTimed)
       // V8 compiles at the first search, which can fail too
-      this.test('')
+      this.search('')
     } catch (cause) {
       throw new MqError(
         'invalidParameter',
@@ -48,21 +60,26 @@ export class NamePattern {
     }
   }
 
-  /** Whether a search has exceeded the time limit. From then on, no name matches that would need the limit. */
-  get isTooSlow(): boolean {
-    return this.#isTooSlow
-  }
-
-  /** Searches anywhere in the name. */
-  test(name: string): boolean {
+  /**
+   * Searches anywhere in the name.
+   * @returns undefined if the search has exceeded its time limit
+   */
+  search(name: string): boolean | undefined {
     if (name.length < this.#timedFromLength) return this.#expression.test(name)
-    if (this.#isTooSlow) return false
+    if (this.#linear === undefined) this.#linear = this.#compileLinear() ?? null
+    if (this.#linear && !this.#unlike.test(name)) return this.#linear(name)
     for (const timeoutMs of TIMEOUTS_MS) {
       const isFound = timedSearch(this.#expression, name, timeoutMs)
       if (isFound !== undefined) return isFound
     }
-    this.#isTooSlow = true
-    return false
+    return undefined
+  }
+
+  #compileLinear(): ((name: string) => boolean) | undefined {
+    const body = this.#expression.source
+    return SYNTAX_UNLIKE_RE2.test(body) || this.#unlike.test(this.source)
+      ? undefined
+      : linearSearch(this.source)
   }
 }
 

@@ -7,8 +7,13 @@ const REPEAT_COST = 8
 /** Unicode classes are large, and case folding visits each character of a range. */
 const UNICODE_COST = 1000
 
+interface Compiled {
+  testExact(text: string): boolean
+  matcher(text: string): { find(): boolean }
+}
+
 interface Re2Package {
-  readonly RE2JS: { compile(pattern: string): { testExact(text: string): boolean } }
+  readonly RE2JS: { compile(pattern: string): Compiled }
 }
 
 /**
@@ -17,13 +22,29 @@ interface Re2Package {
  * @throws MqError invalidParameter; notSupported without the package re2js
  */
 export function linearPattern(pattern: string): (text: string) => boolean {
+  const compiled = compile(pattern)
+  return (text) => compiled.testExact(text)
+}
+
+/** Like `linearPattern`, but searches anywhere in a text. Undefined if that function would throw. */
+export function linearSearch(pattern: string): ((text: string) => boolean) | undefined {
+  try {
+    const compiled = compile(pattern)
+    // `test` would keep up to 8 MiB of states for each pattern
+    return (text) => compiled.matcher(text).find()
+  } catch (error) {
+    if (error instanceof MqError) return undefined
+    throw error
+  }
+}
+
+function compile(pattern: string): Compiled {
   if (costOf(pattern) > COST_MAX)
     throw new MqError('invalidParameter', 'it is too long, or has too many repetitions or Unicode classes')
   const re2 = installed('re2js') as Re2Package | undefined
   if (!re2) throw new MqError('notSupported', 'regular expressions require the package re2js')
   try {
-    const compiled = re2.RE2JS.compile(pattern)
-    return (text) => compiled.testExact(text)
+    return re2.RE2JS.compile(pattern)
   } catch (cause) {
     throw new MqError('invalidParameter', messageOf(cause), { cause })
   }

@@ -64,11 +64,12 @@ export class PolicyList {
     )
     for (const { pattern, policy, targets } of this.#ranked) {
       if (!targets.includes(target)) continue
-      if (pattern.test(name)) return policy
-      if (pattern.isTooSlow)
+      const isFound = pattern.search(name)
+      if (isFound) return policy
+      if (isFound === undefined)
         this.#log.warn(
           { policy: policy.name, skipped: name },
-          'a policy is skipped because its pattern is too slow; simplify it',
+          'a policy is skipped for one name because its pattern is too slow; simplify it',
         )
     }
     return undefined
@@ -83,7 +84,7 @@ export function checkPolicy(kind: PolicyKind, policy: Policy): void {
       `apply-to '${policy.applyTo}' unrecognised; should be one of: ${[...TARGETS.keys()].join(', ')}`,
     )
   if (!Number.isFinite(policy.priority)) throw unmet('priority must be a number')
-  if (new NamePattern(policy.pattern).isTooSlow) throw unmet('the pattern is too slow')
+  if (new NamePattern(policy.pattern).search('') === undefined) throw unmet('the pattern is too slow')
   const entries = Object.entries(policy.definition)
   if (entries.length === 0) throw unmet('no policy provided')
   const unknown: string[] = []

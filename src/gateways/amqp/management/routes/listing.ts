@@ -121,8 +121,8 @@ function filterOf(call: Call): (entry: Entry) => boolean {
   if (!call.flag('use_regex')) return ({ name }) => name.toLowerCase().includes(text.toLowerCase())
   const pattern = new NamePattern(text.replace(/^(\(\?i\))?/, '(?i)'))
   return ({ name }) => {
-    const isMatch = pattern.test(name)
-    if (pattern.isTooSlow) throw new MqError('invalidParameter', 'the pattern is too slow; simplify it')
+    const isMatch = pattern.search(name)
+    if (isMatch === undefined) throw new MqError('invalidParameter', 'the pattern is too slow; simplify it')
     return isMatch
   }
 }
