@@ -42,7 +42,8 @@ export class RawMqtt extends RawSocket {
     for (this.#splitter.push(chunk); this.#splitter.next(); ) {
       const { codes, properties, type } = new TestPacket(this.#splitter.open(this.#reader), this.#reader, 5)
       const code = codes.find((each) => each >= FAILURE)
-      if (code !== undefined) this.refuse(`${type} 0x${code.toString(16)} ${properties.reasonString ?? ''}`.trim())
+      if (code !== undefined)
+        this.refuse(`${type} 0x${code.toString(16)} ${properties.reasonString ?? ''}`.trim())
       else if (type === 'publish') this.deliveredCount++
       else this.repliedCount++
     }

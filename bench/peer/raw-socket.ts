@@ -13,7 +13,12 @@ export abstract class RawSocket {
   constructor(port: number) {
     this.socket = connect({ host: '127.0.0.1', port, noDelay: true })
     this.socket.on('data', (chunk: Buffer) => {
-      this.read(chunk)
+      try {
+        this.read(chunk)
+      } catch (error) {
+        this.refuse(`the client cannot read a frame: ${error}`)
+        this.close()
+      }
       this.#changed()
     })
     this.socket.on('error', (error) => this.refuse(`the connection has failed: ${error.message}`))
