@@ -1,3 +1,4 @@
+import { forEachInSteps } from '../../base/steps.ts'
 import type { TrendSubject } from '../../broker/reports/trends.ts'
 import { RANGE_SECONDS, type Trend, type TrendRange, type TrendStep } from '../../protocol/body/trends.ts'
 import { endOf, KEPT_SECONDS, type Level, stepOf, thinned } from './resolution.ts'
@@ -131,7 +132,7 @@ export class TrendBook {
     const ms = Math.max(Math.round(spanMs), 1)
     this.note(SAMPLES, { inCount: ms, outCount: isLeading ? ms : 0, lag: diskUsedBytes, bytes: diskBytes })
     this.state.sampledAt = this.#at
-    this.#dropDeleted(hasQueues)
+    yield* forEachInSteps(this.#series, ([key, series]) => this.#dropIfDeleted(key, series, hasQueues))
     if (this.#adjustLevel(work)) for (const series of this.#series.values()) yield this.#thin(series)
     if (this.state.level === 2 && this.#sizeBytes > this.#bytesMax * 1.05) this.#dropNewest()
   }
@@ -167,12 +168,10 @@ export class TrendBook {
     return false
   }
 
-  #dropDeleted(hasQueues: boolean): void {
-    for (const [key, series] of this.#series) {
-      const isGone =
-        hasQueues || !key.startsWith('q') ? series.seenIn !== this.#sampleNumber : this.#isOld(series)
-      if (isGone && !isOwn(key)) this.#drop(key, series)
-    }
+  #dropIfDeleted(key: string, series: Series, hasQueues: boolean): void {
+    const isGone =
+      hasQueues || !key.startsWith('q') ? series.seenIn !== this.#sampleNumber : this.#isOld(series)
+    if (isGone && !isOwn(key)) this.#drop(key, series)
   }
 
   /** Leaves the book full, so that they get no new series. */

@@ -42,6 +42,24 @@ function manyTopics(count: number, figures: Partial<Figures>): Record<string, Pa
   return Object.fromEntries(Array.from({ length: count }, (_, index) => [`t${index}`, figures]))
 }
 
+describe('a sample of many series', () => {
+  it('drops those of deleted subjects in steps', () => {
+    const book = new TrendBook(16 * MIB)
+    sample(book, START, manyTopics(1600, { inCount: 1 }))
+    Array.from(book.begin(START + 10))
+    const facts = {
+      spanMs: 10_000,
+      isLeading: true,
+      hasQueues: true,
+      diskUsedBytes: 1,
+      diskBytes: 2,
+      work: 0,
+    }
+    assert.ok(Array.from(book.finish(facts)).length >= 100)
+    assert.equal(total(book.read(topic('t1599'), TREND_RANGES[0], START + 10).steps, 'inCount'), 0)
+  })
+})
+
 describe('the series of a queue', () => {
   it('survives the samples of a leader that still loads its queues', () => {
     const [book, key] = [new TrendBook(1e6), keyOf({ kind: 'queue', vhost: '/', name: 'q' })]

@@ -1,3 +1,4 @@
+import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { ContentMemory } from '../../contract/content-memory.ts'
 import type { HeldMessages } from '../../jms/client/held-messages.ts'
 import type { JmsClient } from '../../jms/client/jms-client.ts'
@@ -57,6 +58,7 @@ export class Channel {
   #parcels: Parcel[] = []
   /** The newest delivery that was unsettled at the end of its link. */
   #forgottenId: number | undefined
+  #forgettingCount = 0
 
   constructor(container: Container, number: number, begin: Reader) {
     this.container = container
@@ -117,15 +119,25 @@ export class Channel {
     for (const parcel of this.#parcels)
       if (parcel.outlet === outlet) this.container.client.peer.countMemory(-parcel.bytes.length)
     this.#parcels = this.#parcels.filter((parcel) => parcel.outlet !== outlet)
-    for (const [id, each] of this.unsettled) {
-      if (each.link !== outlet) continue
+    void this.container.client.parts.broker.queues.inSlices(this.#forgetting(outlet))
+  }
+
+  *#forgetting(outlet: Outlet): Steps {
+    this.#forgettingCount++
+    yield* forEachInSteps([...this.unsettled.keys()], (id) => {
+      if (this.unsettled.get(id)?.link !== outlet) return
       this.unsettled.delete(id)
-      if (!this.mayBeForgotten(id)) this.#forgottenId = id
-    }
+      if (!this.#isForgotten(id)) this.#forgottenId = id
+    })
+    this.#forgettingCount--
   }
 
   /** Otherwise an id that is not in `unsettled` is only settled twice, which is allowed. */
   mayBeForgotten(id: number): boolean {
+    return this.#forgettingCount > 0 || this.#isForgotten(id)
+  }
+
+  #isForgotten(id: number): boolean {
     return this.#forgottenId !== undefined && ((this.#forgottenId - id) | 0) >= 0
   }
 

@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto'
+import type { Clock } from '../../../../base/host.ts'
+import { pageOf } from '../../../../broker/exchanges/listing.ts'
 import type { Binding, DestinationKind } from '../../../../broker/exchanges/model/definitions.ts'
 import { NO_FIELDS, type Table, textOf } from '../../../../broker/exchanges/model/table.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
@@ -39,9 +41,11 @@ export const bindingRoutes: readonly Route[] = [
           },
         }
       }),
-      route(`GET ${path}/:key`, 'management', (call) => one(call, rowOf(call.host, bindingOf(call)))),
-      route(`DELETE ${path}/:key`, 'management', (call) => {
-        const binding = bindingOf(call)
+      route(`GET ${path}/:key`, 'management', async (call) =>
+        one(call, rowOf(call.host, await bindingOf(call))),
+      ),
+      route(`DELETE ${path}/:key`, 'management', async (call) => {
+        const binding = await bindingOf(call)
         call.permit.toBind(binding)
         call.host.bindings.remove(binding, call)
         return NO_CONTENT
@@ -82,17 +86,27 @@ function endsOf(call: Call): BindingEnds {
   }
 }
 
-function between(call: Call): Binding[] {
+function* between(call: Call): Iterable<Binding> {
   const { destination, kind, source } = endsOf(call)
-  return [...bindingsTo(call.host, kind, destination)].filter((binding) => binding.source === source)
+  for (const binding of bindingsTo(call.host, kind, destination)) if (binding.source === source) yield binding
 }
 
-/** RabbitMQ also accepts a routing key that is escaped only once. */
-function bindingOf(call: Call): Binding {
-  const [bindings, key] = [between(call), call.name('key')]
-  return found(
-    bindings.find((each) => keyOf(each) === key) ?? bindings.find((each) => keyOf(each) === quoted(key)),
-  )
+async function bindingOf(call: Call): Promise<Binding> {
+  const { destination, kind, source } = endsOf(call)
+  const bindings = bindingsTo(call.host, kind, destination)
+  return found(await findBinding(call.broker.host.clock, bindings, { source, key: call.name('key') }))
+}
+
+/** Searches in slices. RabbitMQ also accepts a routing key that is escaped only once. */
+export async function findBinding(
+  clock: Clock,
+  bindings: Iterable<Binding>,
+  { key, source }: Pick<Binding, 'key' | 'source'>,
+): Promise<Binding | undefined> {
+  const keys = [key, quoted(key)]
+  const rankOf = (binding: Binding): number => (binding.source === source ? keys.indexOf(keyOf(binding)) : -1)
+  const query = { matches: (binding: Binding) => rankOf(binding) >= 0, keyOf: rankOf, skip: 0, countMax: 1 }
+  return (await pageOf(clock, bindings, query)).items[0]
 }
 
 function rowOf({ name }: VirtualHost, binding: Binding): Table {
