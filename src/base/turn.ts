@@ -1,5 +1,9 @@
 import type { Clock } from './host.ts'
 
+/** So many writes of a turn are made in any case. Each takes about 10 microseconds. */
+const WRITES_AT_ONCE = 512
+const LATE_WRITES_MS_PER_TURN = 6
+
 /**
  * Runs callbacks at the end of a turn of the event loop, in two steps. First the work that was
  * collected as one batch (one write to the commit log, then the responses), then sending (one write
@@ -11,6 +15,10 @@ export class Turn {
   #work: (() => void)[] = []
   #send: (() => void)[] = []
   #isScheduled = false
+  #writeCount = 0
+  /** Those beyond `WRITES_AT_ONCE`, in order. */
+  readonly #lateWrites = new Set<() => void>()
+  #isWritingLate = false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -33,6 +41,31 @@ export class Turn {
     this.#schedule()
   }
 
+  /** Like `addSend`, for one of many sockets. If a turn has thousands, later turns write to the rest. */
+  addWrite(callback: () => void): void {
+    if (++this.#writeCount <= WRITES_AT_ONCE) this.addSend(callback)
+    else {
+      this.#lateWrites.add(callback)
+      if (!this.#isWritingLate) this.addSend(this.#writeLate)
+      this.#isWritingLate = true
+    }
+  }
+
+  readonly #writeLate = (): void => {
+    const endMs = this.#clock.monoMs() + LATE_WRITES_MS_PER_TURN
+    try {
+      // a write can add another one, which must follow the work that it causes
+      for (const write of [...this.#lateWrites]) {
+        this.#lateWrites.delete(write)
+        write()
+        if (this.#clock.monoMs() >= endMs) break
+      }
+    } finally {
+      this.#isWritingLate = this.#lateWrites.size > 0
+      if (this.#isWritingLate) this.#clock.endOfTurn(() => this.addSend(this.#writeLate))
+    }
+  }
+
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
@@ -50,6 +83,7 @@ export class Turn {
       }
     } finally {
       this.#isScheduled = false
+      this.#writeCount = 0
       if (this.#work.length > 0 || this.#send.length > 0) this.#schedule()
     }
   }

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '../base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { SILENT_LOG } from '../base/silent-log.ts'
 import { Turn } from '../base/turn.ts'
 import { ConnectionBudget } from './connection-budget.ts'
 import { ConnectionServer } from './connection-server.ts'
@@ -36,6 +37,44 @@ class Echo extends PeerConnection {
 }
 
 describe('ConnectionServer', () => {
+  it('handles few requests in a turn if each is slow', async () => {
+    const clock = new VirtualClock(0)
+    const network = new SimulatedNetwork(clock, new SeededRandom(1))
+    let [inTurn, inTurnMax] = [0, 0]
+    class Slow extends Echo {
+      protected override handleNext(): boolean {
+        if (!super.handleNext()) return false
+        clock.pass(5)
+        inTurnMax = Math.max(inTurnMax, ++inTurn)
+        if (inTurn === 1) clock.endOfTurn(endTurn)
+        return true
+      }
+    }
+    const endTurn = (): void => {
+      inTurn = 0
+    }
+    const at = { host: '10.0.0.1', port: 1 }
+    const server = new ConnectionServer({
+      clock,
+      log: SILENT_LOG,
+      turn: new Turn(clock),
+      net: network.net(at.host),
+      serve: (link) => new Slow(link),
+    })
+    await clock.advanceUntilSettled(server.listen(at), 1000)
+    const connection = await clock.advanceUntilSettled(network.net('10.0.0.2').connect(at, 3000), 3000)
+    const got: number[] = []
+    connection.start({
+      data: (chunk) => got.push(...chunk),
+      drained: () => undefined,
+      closed: () => undefined,
+    })
+    connection.write(Buffer.alloc(40))
+    assert.ok(await clock.advanceUntil(() => got.length === 40, 1000))
+    assert.ok(inTurnMax <= 4, `${inTurnMax} in one turn`)
+    await clock.advanceUntilSettled(server.close(), 10_000)
+  })
+
   it('gives each connection an id that is unique in the process', async (t) => {
     const clock = new VirtualClock(0)
     const network = new SimulatedNetwork(clock, new SeededRandom(1))

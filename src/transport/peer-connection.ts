@@ -17,6 +17,9 @@ import type { TurnShare } from './turn-share.ts'
 const STEPS_PER_READING = 16
 const STEP_BYTES_SHIFT = 12
 
+/** Before the first of these readings, a connection may exceed its time by this much. */
+const OVERRUN_MS_MAX = 1
+
 /** Requests of up to this size may use the reserve of a turn. */
 const LITTLE_BYTES = 2048
 
@@ -260,7 +263,7 @@ export abstract class PeerConnection implements WaitingPeer {
   markDirty(): void {
     if (this.#isDirty) return
     this.#isDirty = true
-    this.#parts.turn.addSend(this.#flush)
+    this.#parts.turn.addWrite(this.#flush)
   }
 
   /** Sends `output` at once if memory runs out. The caller must allow that, and must still call `markDirty`. */
@@ -394,13 +397,22 @@ export abstract class PeerConnection implements WaitingPeer {
     let isGranted = request !== undefined && request.grantedBytes > 0
     // output from before is no work of this call
     this.#steps = -(this.output.bytes >> STEP_BYTES_SHIFT)
-    while (!this.#isOver() && this.#exclusiveCount === 0) {
+    for (let count = 0; !this.#isOver() && this.#exclusiveCount === 0; count++) {
+      if (count > 0 && count < STEPS_PER_READING && this.#isFarTooLate(count, endMs)) return 'late'
       if (this.#isLate(endMs)) return 'late'
       const outcome = isGranted ? this.#handleOne() : this.#step()
       if (outcome) return outcome
       isGranted = false
     }
     return 'full'
+  }
+
+  /** Reads the clock after 1, 2, 4 and 8 requests. Each can take milliseconds, such as a send to thousands of queues. */
+  #isFarTooLate(count: number, endMs: number): boolean {
+    if ((count & (count - 1)) !== 0 || !this.#time || this.restBytes === 0) return false
+    const isLate = this.#parts.clock.monoMs() >= endMs + OVERRUN_MS_MAX
+    this.#hasHadTime ||= isLate
+    return isLate
   }
 
   #isLate(endMs: number): boolean {
