@@ -39,6 +39,10 @@ export class HostBindings {
     return bindingsOf(this.#state.graph.to(kind, name))
   }
 
+  has(binding: Binding): boolean {
+    return this.#state.graph.find(checkedRow(binding)) !== undefined
+  }
+
   /** Wait for the result before `add`, which otherwise uses what the broker last knew of the others. */
   prepare(binding: Binding): Promise<void> | undefined {
     return this.#state.parts.extension()?.prepareBinding(this.#state.name, binding)
@@ -83,7 +87,7 @@ export class HostBindings {
     for (const link of isTempTopicKey(name) ? [...this.#state.graph.withKey('amq.direct', name)] : [])
       this.#state.record(['-binding', rowOf(link)])
     const sources = this.#state.graph.sourcesOf('queue', name)
-    if (sources.length === 0) return
+    if (!sources) return
     this.#state.record(['-queue', name])
     this.#exchanges.unbound(sources)
   }

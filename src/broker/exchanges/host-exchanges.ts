@@ -100,7 +100,7 @@ export class HostExchanges {
 
   /** @returns the exchanges that were bound to it */
   #remove(exchange: ExchangeDefinition): string[] {
-    const sources = this.#state.graph.sourcesOf('exchange', exchange.name)
+    const sources = this.#state.graph.sourcesOf('exchange', exchange.name) ?? []
     this.#state.record(['-exchange', exchange.name])
     this.#state.parts.extension()?.exchangeDeleted(this.#state.name, exchange)
     return sources

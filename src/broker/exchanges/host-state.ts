@@ -1,5 +1,6 @@
 import type { HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock, Logger, Random } from '../../base/host.ts'
+import { forEachInSteps, type StepJobs } from '../../base/steps.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { bindingBytesOf, exchangeBytesOf, HOST_BYTES, policyBytesOf } from './estimates.ts'
 import type { MessageFormats } from './message-formats.ts'
@@ -48,6 +49,10 @@ export interface HostParts {
   readonly clock: Clock
   readonly log: Logger
   readonly random: Random
+  /** They are given up when the engine loads its state again. */
+  readonly jobs: StepJobs
+  /** Called if an exchange loses its last binding in the background. */
+  emptied(host: string, exchange: string): void
   /** Called before a setting of JMS is stored. @throws MqError below its feature level */
   useJms(): void
   extension(): HostExtension | undefined
@@ -74,9 +79,13 @@ export class HostState {
     this.name = name
     this.parts = parts
     this.rules = new RuleBook(parts.log)
-    this.graph = new BindingGraph((link, isAdded) => {
-      parts.bytes.bindings += (isAdded ? 1 : -1) * bindingBytesOf(link.key, link.argumentsText)
-      parts.extension()?.bindingChanged(name, bindingOf(link), isAdded)
+    this.graph = new BindingGraph({
+      changed: (link, isAdded) => {
+        parts.bytes.bindings += (isAdded ? 1 : -1) * bindingBytesOf(link.key, link.argumentsText)
+        parts.extension()?.bindingChanged(name, bindingOf(link), isAdded)
+      },
+      emptied: (source) => this.isVoid || parts.emptied(name, source),
+      inBackground: (steps) => void parts.jobs.run(steps),
     })
     this.#count(HOST_BYTES)
   }
@@ -116,7 +125,7 @@ export class HostState {
         this.id = change[1]
         break
       case '-host':
-        graph.remove(graph.all())
+        void this.parts.jobs.run(forEachInSteps(graph.all(), (link) => graph.remove([link])))
         this.#count(-this.#bytes)
         this.isVoid = true
         break
@@ -126,12 +135,12 @@ export class HostState {
         break
       case '-exchange':
         graph.removeFrom(change[1])
-        graph.remove(graph.to('exchange', change[1]))
+        graph.removeTo('exchange', change[1])
         this.#count(-exchangeBytesOf(this.#exchanges.get(change[1])))
         this.#exchanges.delete(change[1])
         break
       case '-queue':
-        graph.remove(graph.to('queue', change[1]))
+        graph.removeTo('queue', change[1])
         break
       case '+binding':
         graph.add(change[1])

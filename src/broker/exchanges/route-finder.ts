@@ -170,8 +170,9 @@ export class RouteFinder implements Route, Walk {
   }
 
   #reach(link: Link): void {
-    if (this.#accepts?.(bindingOf(link)) === false || link.filter?.(this) === false) return
     const { destination } = link
+    if (destination.isDeleted || this.#accepts?.(bindingOf(link)) === false || link.filter?.(this) === false)
+      return
     this.#matchCount++
     if (destination.visit === this.#visit) return
     destination.visit = this.#visit

@@ -3,6 +3,7 @@ import type { Estimates } from '../../base/heap-budget.ts'
 import type { Clock, Logger, Random } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
+import { StepJobs } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { HostEntry } from '../../protocol/catalogue/hosts.ts'
 import type { Queue } from '../queues/model/queue.ts'
@@ -66,6 +67,8 @@ export class VirtualHosts {
       formats: this.formats,
       rates: this.rates,
       log: new SparseLog(parts.log, parts.clock),
+      jobs: new StepJobs(parts.clock),
+      emptied: (host, exchange) => this.#emptied(host, exchange),
       extension: () => this.extension,
       record: (host, change) => {
         const text = JSON.stringify([host, change])
@@ -74,6 +77,7 @@ export class VirtualHosts {
       },
     }
     this.#clear()
+    parts.scope.onClose(() => this.#parts.jobs.cancel())
     engine.owner = {
       rulesOf: (queue) => this.#hostOf(queue).state.rules.rulesOf(queue),
       deadLetter: (queue, message, reason) => routeDeadLetter(this.#hostOf(queue), queue, message, reason),
@@ -193,7 +197,17 @@ export class VirtualHosts {
     if (change[0] === '-host') this.#hosts.delete(name)
   }
 
+  #emptied(name: string, exchange: string): void {
+    const { engine, log } = this.#parts
+    try {
+      if (engine.isServing) this.#hosts.get(name)?.exchanges.unbound([exchange])
+    } catch (error) {
+      log.warn({ vhost: name, exchange, error: messageOf(error) }, 'could not delete an auto-delete exchange')
+    }
+  }
+
   #clear(): void {
+    this.#parts.jobs.cancel()
     for (const { state } of this.#hosts.values()) state.isVoid = true
     this.#hosts.clear()
     Object.assign(this.#parts.bytes, { definitions: 0, bindings: 0 })

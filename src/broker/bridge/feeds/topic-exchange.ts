@@ -128,7 +128,13 @@ export class TopicExchange implements Audience {
     if (count > 0) this.#counts.set(name, count)
     else this.#counts.delete(name)
     if (!this.#access.parts.engine.isServing) return
-    if (!isAdded) this.#barred.delete(keyOf(binding))
+    // the client may have created the queue and the binding again
+    if (
+      !isAdded &&
+      this.#barred.all.size > 0 &&
+      !this.#access.parts.hosts.find(DEFAULT_HOST)?.bindings.has(binding)
+    )
+      this.#barred.delete(keyOf(binding))
     this.#feeds.update(name)
   }
 

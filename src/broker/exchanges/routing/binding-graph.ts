@@ -1,4 +1,5 @@
 import { SplitMap } from '../../../base/split-map.ts'
+import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import type { BindingRow } from '../model/change.ts'
 import type { Binding, DestinationKind } from '../model/definitions.ts'
 import { type Table, tableOf } from '../model/table.ts'
@@ -6,12 +7,16 @@ import { type Few, itemsOf, sizeOf, withItem, withoutItem } from './few.ts'
 import { filterOf, type LinkFilter } from './link-filter.ts'
 import { hasWildcard, TopicTrie } from './topic-trie.ts'
 
+/** More bindings to a deleted queue or exchange are freed in the background. */
+const FEW_LINKS = 256
+
 /** The bindings from an exchange. */
 export interface Source {
   readonly name: string
   readonly byKey: Map<string, Few<Link>>
   /** The keys with wildcards. */
   patterns: TopicTrie | undefined
+  isDeleted: boolean
 }
 
 /** The bindings to a queue or an exchange. */
@@ -21,6 +26,7 @@ export interface Destination {
   links: Few<Link>
   /** The number of the routing that has last reached it. */
   visit: number
+  isDeleted: boolean
 }
 
 /** A binding in memory. */
@@ -31,6 +37,19 @@ export interface Link {
   readonly arguments: Table
   readonly argumentsText: string
   readonly filter: LinkFilter | undefined
+}
+
+interface GraphOwner {
+  /** The call for a binding with a deleted end can come late, even after an equal one was added. */
+  changed(link: Link, isAdded: boolean): void
+  /** Called if an exchange loses its last binding in the background. */
+  emptied(source: string): void
+  inBackground(steps: Steps): void
+}
+
+/** A binding with a deleted end can stay in memory for some turns. */
+function isLive({ destination, source }: Link): boolean {
+  return !destination.isDeleted && !source.isDeleted
 }
 
 export function bindingOf({ source, destination, key, arguments: table }: Link): Binding {
@@ -51,11 +70,11 @@ export class BindingGraph {
     queue: new SplitMap<Destination>(),
     exchange: new SplitMap<Destination>(),
   }
-  readonly #changed: (link: Link, isAdded: boolean) => void
+  readonly #owner: GraphOwner
   #count = 0
 
-  constructor(changed: (link: Link, isAdded: boolean) => void) {
-    this.#changed = changed
+  constructor(owner: GraphOwner) {
+    this.#owner = owner
   }
 
   get count(): number {
@@ -72,18 +91,22 @@ export class BindingGraph {
   }
 
   *from(name: string): Iterable<Link> {
-    for (const links of this.#sources.get(name)?.byKey.values() ?? []) yield* itemsOf(links)
+    for (const links of this.#sources.get(name)?.byKey.values() ?? []) yield* liveOf(links)
   }
 
   withKey(source: string, key: string): Iterable<Link> {
-    return itemsOf(this.#sources.get(source)?.byKey.get(key))
+    return liveOf(this.#sources.get(source)?.byKey.get(key))
   }
 
   to(kind: DestinationKind, name: string): Iterable<Link> {
-    return itemsOf(this.#destinations[kind].get(name)?.links)
+    return liveOf(this.#destinations[kind].get(name)?.links)
   }
 
-  sourcesOf(kind: DestinationKind, name: string): string[] {
+  /** For the check after `removeTo`. Undefined without bindings, and empty if `emptied` reports them. */
+  sourcesOf(kind: DestinationKind, name: string): string[] | undefined {
+    const count = sizeOf(this.#destinations[kind].get(name)?.links)
+    if (count === 0) return undefined
+    if (count > FEW_LINKS) return []
     return Array.from(this.to(kind, name), ({ source }) => source.name)
   }
 
@@ -101,8 +124,19 @@ export class BindingGraph {
   add(row: BindingRow): void {
     if (this.find(row)) return
     const [from, kind, to, key, argumentsText] = row
-    const source: Source = this.#sources.get(from) ?? { name: from, byKey: new Map(), patterns: undefined }
-    const destination = this.#destinations[kind].get(to) ?? { kind, name: to, links: undefined, visit: 0 }
+    const source: Source = this.#sources.get(from) ?? {
+      name: from,
+      byKey: new Map(),
+      patterns: undefined,
+      isDeleted: false,
+    }
+    const destination = this.#destinations[kind].get(to) ?? {
+      kind,
+      name: to,
+      links: undefined,
+      visit: 0,
+      isDeleted: false,
+    }
     const table = tableOf(argumentsText)
     const link = { source, destination, key, arguments: table, argumentsText, filter: filterOf(table) }
     if (hasWildcard(key)) {
@@ -114,7 +148,7 @@ export class BindingGraph {
     destination.links = withItem(destination.links, link)
     this.#sources.set(from, source)
     this.#count++
-    this.#changed(link, true)
+    this.#owner.changed(link, true)
   }
 
   remove(links: Iterable<Link>): void {
@@ -129,23 +163,46 @@ export class BindingGraph {
     }
   }
 
-  /** Like `remove(from(name))`, but drops the map and the trie as a whole. */
   removeFrom(name: string): void {
-    const byKey = this.#sources.get(name)?.byKey
+    const source = this.#sources.get(name)
+    if (!source) return
     this.#sources.delete(name)
-    for (const links of byKey?.values() ?? []) {
-      for (const link of itemsOf(links)) this.#detach(link)
-      // a paused iteration may be within the set
-      if (links instanceof Set) links.clear()
-    }
-    byKey?.clear()
+    source.isDeleted = true
+    // the map and the trie are dropped as a whole
+    this.#owner.inBackground(forEachInSteps(linksOf(source), (link) => this.#detach(link)))
+  }
+
+  removeTo(kind: DestinationKind, name: string): void {
+    const destination = this.#destinations[kind].get(name)
+    if (destination && sizeOf(destination.links) > FEW_LINKS) {
+      this.#destinations[kind].delete(name)
+      destination.isDeleted = true
+      this.#owner.inBackground(this.#freeing(destination))
+    } else this.remove(this.to(kind, name))
+  }
+
+  *#freeing(destination: Destination): Steps {
+    yield* forEachInSteps(itemsOf(destination.links), (link) => {
+      if (link.source.isDeleted) return
+      this.remove([link])
+      if (link.source.byKey.size === 0) this.#owner.emptied(link.source.name)
+    })
   }
 
   #detach(link: Link): void {
     const { destination } = link
     destination.links = withoutItem(destination.links, link)
-    if (!destination.links) this.#destinations[destination.kind].delete(destination.name)
+    if (!destination.links && !destination.isDeleted)
+      this.#destinations[destination.kind].delete(destination.name)
     this.#count--
-    this.#changed(link, false)
+    this.#owner.changed(link, false)
   }
+}
+
+function* linksOf({ byKey }: Source): Iterable<Link> {
+  for (const links of byKey.values()) yield* itemsOf(links)
+}
+
+function* liveOf(links: Few<Link>): Iterable<Link> {
+  for (const link of itemsOf(links)) if (isLive(link)) yield link
 }

@@ -40,7 +40,7 @@ export const HASH_EXCHANGE: ExchangeType = {
       for (const link of itemsOf(links)) {
         const fraction = fractionOf(Math.imul(hash, 0x9e3779b1) ^ hashOf(link.destination.name))
         const score = Number(link.key) / -Math.log(fraction)
-        if (score <= bestScore) continue
+        if (score <= bestScore || link.destination.isDeleted) continue
         best = link
         bestScore = score
       }
