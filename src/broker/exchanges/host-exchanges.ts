@@ -50,6 +50,7 @@ export class HostExchanges {
     if (type === DELAYED_TYPE && !extension()) throw unmet(`unknown exchange type '${type}'`)
     const routing = routingOf(given)
     refuseDefault(name)
+    this.#removeIfEnding(name)
     const current = this.find(name)
     if (current) {
       checkEquivalent(this.#titleOf(name), COMPARED, {
@@ -84,7 +85,7 @@ export class HostExchanges {
     refuseDefault(name)
     if (name.startsWith('amq.'))
       throw new HostError('accessRefused', `deletion of system ${this.#titleOf(name)} not allowed`)
-    if (ifUnused && this.#state.graph.source(name)) throw unmet(`${this.#titleOf(name)} in use`)
+    if (ifUnused && this.#state.graph.isBound(name)) throw unmet(`${this.#titleOf(name)} in use`)
     const exchange = this.find(name)
     if (exchange) this.unbound(this.#remove(exchange))
   }
@@ -96,6 +97,13 @@ export class HostExchanges {
       const exchange = this.find(name)
       if (exchange?.isAutoDelete && !this.#state.graph.source(name)) pushAll(names, this.#remove(exchange))
     }
+  }
+
+  /** An auto-delete exchange whose last bindings are being freed must not vanish after a new declaration. */
+  #removeIfEnding(name: string): void {
+    const [exchange, { graph }] = [this.find(name), this.#state]
+    if (exchange?.isAutoDelete && graph.source(name) && !graph.isBound(name))
+      this.unbound(this.#remove(exchange))
   }
 
   /** @returns the exchanges that were bound to it */

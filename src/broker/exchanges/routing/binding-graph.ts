@@ -81,9 +81,14 @@ export class BindingGraph {
     return this.#count
   }
 
-  /** Undefined without bindings. */
+  /** Undefined without bindings. Those of a deleted destination count until they are freed. */
   source(name: string): Source | undefined {
     return this.#sources.get(name)
+  }
+
+  isBound(source: string): boolean {
+    const [link] = this.from(source)
+    return link !== undefined
   }
 
   *all(): Iterable<Link> {
