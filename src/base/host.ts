@@ -1,7 +1,6 @@
 import type { OpenBucket } from './bucket.ts'
 import type { Buffers } from './buffers.ts'
 import type { FileRepairs } from './file-repairs.ts'
-import type { HeapBudget } from './heap-budget.ts'
 import type { Release } from './release.ts'
 
 /**
@@ -26,8 +25,6 @@ export interface Host {
   readonly log: Logger
   /** Omitted outside of a server, where nothing reports them. */
   readonly fileRepairs?: FileRepairs
-  /** Shared by all parts of a server. Omitted outside of one, where nothing limits them. */
-  readonly heapBudget?: HeapBudget
   /** Memory of the machine. RocketMQ's "40 % of memory" rules are based on it. */
   readonly memoryBytes: number
   /** The limit of open files that restricts the connections of `net`. Default: that of the process. */

@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import { HeapBudget } from '../../base/heap-budget.ts'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { LongRequests } from '../../base/long-requests.ts'
@@ -27,6 +27,8 @@ export interface LifecycleParts {
   readonly role: Role
   readonly host: Host
   readonly turn: Turn
+  /** Shared by all parts of the process. */
+  readonly memory: HeapBudget
   readonly store: MessageStore
   /** Monotonic time of the start, if the server has had another broker before. */
   readonly bootMonoMs?: number
@@ -57,14 +59,14 @@ export abstract class Lifecycle {
   #startedMs = 0
   #roleBeganMs = 0
 
-  constructor({ bootMonoMs, host, role, settings, store, turn }: LifecycleParts) {
+  constructor({ bootMonoMs, host, memory, role, settings, store, turn }: LifecycleParts) {
     // the store's clock notices when the wall clock is set
     const { clock } = store
     this.settings = settings
     this.host = { ...host, clock }
     this.store = store
     this.scope = new Scope(clock)
-    this.memory = host.heapBudget ?? new HeapBudget()
+    this.memory = memory
     this.longRequests = new LongRequests(clock)
     this.addWork = (callback) => turn.addWork(callback)
     this.metadata = new Metadata({

@@ -1,3 +1,4 @@
+import { HeapBudget } from '../../base/heap-budget.ts'
 import type { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Clock, Host } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
@@ -128,6 +129,7 @@ interface Options {
   host?: Host & { clock: VirtualClock }
   /** The broker's view of the host's clock, if the test pauses this process alone. */
   processClock?: Clock
+  heapBudget?: HeapBudget | undefined
   features?: readonly FeatureFactory[]
 }
 
@@ -140,7 +142,14 @@ export class BrokerFixture {
   /** Returns the channel of each client that `consume` and `produce` connect from now on. */
   channelOf: (connectionId: number) => ClientChannel = () => silentChannel
 
-  private constructor({ features = [], host: given = testHost(), processClock, settings, store }: Options) {
+  private constructor({
+    features = [],
+    heapBudget,
+    host: given = testHost(),
+    processClock,
+    settings,
+    store,
+  }: Options) {
     this.host = given
     const host = processClock ? { ...given, clock: processClock } : given
     const turn = new Turn(host.clock)
@@ -151,6 +160,7 @@ export class BrokerFixture {
       role: { isSlave, brokerId },
       host,
       turn,
+      memory: heapBudget ?? new HeapBudget(),
       store: new MessageStore(host, turn, testSettings(store)),
       features,
       processId: 1,

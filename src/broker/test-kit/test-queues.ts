@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
-import type { Host } from '../../base/host.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { Queue, QueueShape } from '../queues/model/queue.ts'
@@ -10,6 +10,11 @@ import { PLAIN_RULES, type QueueRules } from '../queues/model/queue-rules.ts'
 import type { Delivery, Receiver, Subscription } from '../queues/model/receiver.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost } from './broker-fixture.ts'
+
+interface Memory {
+  readonly memoryBytes?: number
+  readonly heapBudget?: HeapBudget
+}
 
 const DURABLE: QueueShape = { space: '/', lifetime: 'durable', isAutoDelete: false, details: '' }
 
@@ -57,15 +62,11 @@ export class QueuesFixture {
   disk: FaultyDisk
   test: BrokerFixture
   readonly #store: Partial<StoreSettings>
-  readonly #host: Partial<Pick<Host, 'heapBudget' | 'memoryBytes'>>
+  readonly #host: Memory
   readonly #settings: Partial<BrokerSettings>
   #boots = 0
 
-  constructor(
-    store: Partial<StoreSettings> = {},
-    host: Partial<Pick<Host, 'heapBudget' | 'memoryBytes'>> = {},
-    settings: Partial<BrokerSettings> = {},
-  ) {
+  constructor(store: Partial<StoreSettings> = {}, host: Memory = {}, settings: Partial<BrokerSettings> = {}) {
     this.#settings = settings
     this.#host = host
     const clock = new VirtualClock(TEST_START_MS)
@@ -129,7 +130,12 @@ export class QueuesFixture {
 
   #open(clock: VirtualClock): BrokerFixture {
     const host = { ...testHost(this.disk, clock), ...this.#host, bootId: `boot ${this.#boots}` }
-    const test = BrokerFixture.make({ host, store: this.#store, settings: this.#settings })
+    const test = BrokerFixture.make({
+      host,
+      heapBudget: this.#host.heapBudget,
+      store: this.#store,
+      settings: this.#settings,
+    })
     test.broker.queues.owner = {
       rulesOf: ({ name }) => ({ ...PLAIN_RULES, ...this.rules.get(name) }),
       deadLetter: (_, message, reason) =>

@@ -158,7 +158,8 @@ export class RunningBroker {
     const create = (isSlave: boolean): Broker => {
       const store = new MessageStore(host, turn, storeSettings, this.#parts.groupClock)
       const role = { isSlave, brokerId: values.brokerId }
-      return new Broker({ settings, role, host, turn, store, processId, features: setup.features })
+      const memory = this.#parts.budget.memory.heap
+      return new Broker({ settings, role, host, turn, memory, store, processId, features: setup.features })
     }
     if (setup.hasBucket && note.wasSlave && search && !isSlave)
       await fetchForStart(create(true), this.recovery)

@@ -140,6 +140,7 @@ export class MemberBroker {
       role: { isSlave: true, brokerId: parts.config.values.brokerId },
       host: { ...host, log: quietWhen(() => this.#isAbandoned, host.log) },
       turn,
+      memory: parts.budget.memory.heap,
       store,
       processId,
       features: setup.features,

@@ -111,6 +111,7 @@ export class System {
     const { host, config, siblings } = options
     this.#tls = new TlsFiles(config.values, { ...host, siblings }, keyFiles())
     const net = securedNet(host.net, config.values, this.#tls.security)
+    this.#options = { ...options, host: { ...host, net, fileRepairs: new FileRepairs(host.clock) } }
     this.#turn = new Turn(host.clock)
     const { cacheMemoryBytes, connectionsPerAddressMax, connectionsPerSecondMax } = config.values
     const memory = memoryLimitsOf({
@@ -129,8 +130,6 @@ export class System {
       },
       host.largeBuffers?.(),
     )
-    const shared = { fileRepairs: new FileRepairs(host.clock), heapBudget: this.#budget.memory.heap }
-    this.#options = { ...options, host: { ...host, net, ...shared } }
   }
 
   /**

@@ -46,7 +46,7 @@ export abstract class TestGateway {
     const limits = { bufferBytes: 128 * MIB, ...memory }
     this.budget = new ConnectionBudget(clock, { ...CONNECTION_CAPS, memory: limits })
     const heapBudget = this.budget.memory.heap
-    this.test = BrokerFixture.open({ ...options, host: { ...host, heapBudget }, store })
+    this.test = BrokerFixture.open({ ...options, heapBudget, host, store })
   }
 
   protected get context(): Omit<GatewayContext, 'cluster'> {
