@@ -1,10 +1,10 @@
-// Reads a Produce request that is too large to be kept whole. The layout is that of `PRODUCE`:
+// Reads a Produce request that is too large or too wide to be kept whole. The layout is that of `PRODUCE`:
 //
 //     size:int32  key:int16  version:int16  correlationId:int32  clientId:string  [tagged fields]
 //     transactionalId:string  acks:int16  timeoutMs:int32  topics:[name:string  partitions:[index:int32  records]]
 import { MqError } from '../../../base/errors.ts'
 import type { CallHeader } from './api.ts'
-import { ITEMS_MAX } from './wire-reader.ts'
+import { ITEMS_MAX, WireReader } from './wire-reader.ts'
 
 export const PRODUCE_FORMAT = { key: 0, versionMin: 3, versionMax: 11, flexibleSince: 9 } as const
 
@@ -13,6 +13,12 @@ export const START_BYTES = 8
 
 /** The names stay in memory for the response. */
 const STRINGS_BYTES_MAX = 8 * 1024 * 1024
+
+/** Each batch of a whole request takes about 400 bytes of heap until the response. */
+const WHOLE_BATCHES_MAX = 10_000
+
+/** Partition, length and tagged fields. */
+const BATCH_BYTES_MIN = 6
 
 /** So much of an oversized batch is read. It includes the header. */
 const BATCH_START_BYTES = 64
@@ -53,6 +59,31 @@ export function beginsProduce(source: Buffer, at: number): boolean {
   const { key, versionMax, versionMin } = PRODUCE_FORMAT
   const version = source.readInt16BE(at + 6)
   return source.readInt16BE(at + 4) === key && version >= versionMin && version <= versionMax
+}
+
+/**
+ * Whether a complete frame is a Produce with so many batches that it must be read in parts.
+ * @throws MqError badBody
+ */
+export function isWideProduce(source: Buffer, at: number, end: number): boolean {
+  if (end - at < WHOLE_BATCHES_MAX * BATCH_BYTES_MIN || !beginsProduce(source, at)) return false
+  const reader = new WireReader().begin(source, at + START_BYTES + 4, end)
+  reader.string()
+  reader.isFlexible = source.readInt16BE(at + 6) >= PRODUCE_FORMAT.flexibleSince
+  reader.skipTags()
+  reader.string()
+  reader.skip(6)
+  for (let topics = reader.count(), batches = 0; topics > 0; topics--) {
+    reader.string()
+    for (let partitions = reader.count(); partitions > 0; partitions--) {
+      if (++batches > WHOLE_BATCHES_MAX) return true
+      reader.int32()
+      reader.skip(Math.max(reader.length(), 0))
+      reader.skipTags()
+    }
+    reader.skipTags()
+  }
+  return false
 }
 
 /**

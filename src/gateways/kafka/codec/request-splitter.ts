@@ -3,6 +3,7 @@ import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { FrameSplitter } from '../../../protocol/bytes/frame-splitter.ts'
 import {
   beginsProduce,
+  isWideProduce,
   type PartReading,
   type ProducePart,
   produceParts,
@@ -40,6 +41,8 @@ export class RequestSplitter extends FrameSplitter {
   override next(): boolean {
     this.part = undefined
     if (!this.#reading && !super.next()) return false
+    if (!this.#reading && this.#allowsParts && isWideProduce(this.buffer, this.at - 4, this.end))
+      this.#readAgainInParts(this.buffer.subarray(this.at - 4, this.end))
     return !this.#reading || this.#nextPart(this.#reading)
   }
 
@@ -47,8 +50,7 @@ export class RequestSplitter extends FrameSplitter {
     const size = int32At(source, at)
     if (size >= (this.onBareFrame ? BARE_BYTES_MIN : HEADER_BYTES_MIN) && size <= this.bytesMax)
       return 4 + size
-    const mayBeLarge = this.bytesMax === REQUEST_BYTES_MAX && !this.onBareFrame
-    if (size <= this.bytesMax || !mayBeLarge || !beginsProduce(source, at))
+    if (size <= this.bytesMax || !this.#allowsParts || !beginsProduce(source, at))
       throw new MqError('badFrame', this.#problemOf(source.toString('latin1', at, at + 4), size))
     this.#reading = produceParts(size, source.readInt16BE(at + 6), REQUEST_BYTES_MAX)
     return START_BYTES
@@ -58,6 +60,17 @@ export class RequestSplitter extends FrameSplitter {
     this.buffer = buffer
     this.at = this.#reading ? at : at + 4
     this.end = at + frameBytes
+  }
+
+  get #allowsParts(): boolean {
+    return this.bytesMax === REQUEST_BYTES_MAX && !this.onBareFrame
+  }
+
+  #readAgainInParts(frame: Buffer): void {
+    const rest = Buffer.concat([frame.subarray(START_BYTES), this.unread()])
+    this.#reading = produceParts(frame.length - 4, frame.readInt16BE(6), REQUEST_BYTES_MAX)
+    this.clear()
+    this.push(rest)
   }
 
   #nextPart(reading: PartReading): boolean {

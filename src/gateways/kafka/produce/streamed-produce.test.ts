@@ -153,3 +153,29 @@ describe('a Produce request above 16 MiB', () => {
     assert.deepEqual([kafka.client.isClosed, kafka.budget.memory.usedBytes], [true, 0])
   })
 })
+
+describe('a small Produce request', () => {
+  const requestOf = (count: number): ReturnType<typeof produceOf> => {
+    const partitions = Array(count - 1).fill({ index: 0, records: batchOf(['a']) })
+    const topics = [partitions, partitions.slice(0, 1)].map((partitions) => ({ name: 'orders', partitions }))
+    return { acks: -1, timeoutMs: 30_000, topics }
+  }
+
+  it('is read in parts above 10,000 batches', () => {
+    for (const version of [PRODUCE.versionMin, PRODUCE.versionMax]) {
+      const frames = [10_000, 10_001, 1].map((count) => requestFrame(PRODUCE, requestOf(count), { version }))
+      const bytes = Buffer.concat(frames)
+      for (const at of [0, -1000]) {
+        const parts = partsOf([bytes.subarray(0, at), bytes.subarray(at)])
+        assert.deepEqual([parts[0], parts.length, parts.at(-1)], [undefined, 10_007, undefined])
+      }
+    }
+  })
+
+  it('is then stored in order with the requests around it', async (t) => {
+    const kafka = await opened(t)
+    const asked = [2, 10_001, 2].map((count) => kafka.client.ask(PRODUCE, requestOf(count)))
+    assert.deepEqual((await kafka.settled(Promise.all(asked))).flatMap(outcomesOf), [...Array(10_005).keys()])
+    assert.equal(kafka.budget.memory.usedBytes, 0)
+  })
+})
