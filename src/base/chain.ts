@@ -27,13 +27,29 @@ export class Chain<Value> {
     return this.#first?.value
   }
 
+  get firstLink(): Link<Value> | undefined {
+    return this.#first
+  }
+
+  get lastLink(): Link<Value> | undefined {
+    return this.#last
+  }
+
   /** Appends a link that is in no chain. */
   add(link: Link<Value>): void {
+    this.insert(link, this.#last)
+  }
+
+  /** Puts a link that is in no chain after one of this chain, or else first. */
+  insert(link: Link<Value>, before: Link<Value> | undefined): void {
+    const after = before ? before.after : this.#first
     link.chain = this
-    link.before = this.#last
-    if (this.#last) this.#last.after = link
+    link.before = before
+    link.after = after
+    if (before) before.after = link
     else this.#first = link
-    this.#last = link
+    if (after) after.before = link
+    else this.#last = link
     this.size++
   }
 

@@ -1,12 +1,13 @@
+import { Chain, Link } from '../../../base/chain.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
 import type { Receiver } from '../model/receiver.ts'
 
 /** Decides which consumer of a queue gets the next message. */
 export class Consumers {
-  /** In the order of their arrival. The value tells whether one is in `#line` or `#resting`. */
-  readonly #all = new Map<Receiver, boolean>()
+  /** In the order of their arrival. Each has its link for `#line`. */
+  readonly #all = new Map<Receiver, Link<Receiver>>()
   /** Those that may have credit: the highest priority first, and within it the one that has waited longest. */
-  #line: Receiver[] = []
+  readonly #line = new Chain<Receiver>()
   /** Those that have skipped all ready messages. */
   #resting: Set<Receiver> | undefined
   #exclusiveCount = 0
@@ -30,9 +31,10 @@ export class Consumers {
 
   /** How many messages all of them take now, without those that have a selector. */
   get credit(): number {
-    return this.#active
-      ? sureCreditOf(this.#active)
-      : this.#line.reduce((sum, each) => sum + sureCreditOf(each), 0)
+    if (this.#active) return sureCreditOf(this.#active)
+    let sum = 0
+    for (let link = this.#line.firstLink; link; link = link.after) sum += sureCreditOf(link.value)
+    return sum
   }
 
   get hasResting(): boolean {
@@ -49,7 +51,7 @@ export class Consumers {
   }
 
   isWaiting(receiver: Receiver): boolean {
-    return this.#all.get(receiver) === true && !this.#resting?.has(receiver) && receiver.credit > 0
+    return this.#all.get(receiver)?.chain !== undefined && receiver.credit > 0
   }
 
   isActive(receiver: Receiver): boolean {
@@ -57,7 +59,7 @@ export class Consumers {
   }
 
   add(receiver: Receiver): void {
-    this.#all.set(receiver, false)
+    this.#all.set(receiver, new Link(receiver))
     if (receiver.isExclusive) this.#exclusiveCount++
     if (receiver.groupOf) this.#grouper ??= receiver
     this.resume(receiver)
@@ -66,7 +68,8 @@ export class Consumers {
 
   /** @returns whether it was a consumer */
   remove(receiver: Receiver): boolean {
-    if (this.#all.get(receiver) && !this.#resting?.delete(receiver)) this.#leave(receiver)
+    this.#all.get(receiver)?.remove()
+    this.#resting?.delete(receiver)
     if (!this.#all.delete(receiver)) return false
     if (receiver.isExclusive) this.#exclusiveCount--
     if (receiver === this.#grouper) this.#grouper = [...this.all].findLast((each) => each.groupOf)
@@ -77,8 +80,7 @@ export class Consumers {
 
   /** Leaves the result of `next` out until `wake`. */
   rest(receiver: Receiver): void {
-    if (this.#all.get(receiver)) this.#leave(receiver)
-    this.#all.set(receiver, true)
+    this.#all.get(receiver)?.remove()
     this.#resting ??= new Set()
     this.#resting.add(receiver)
   }
@@ -86,14 +88,15 @@ export class Consumers {
   /** The resting consumers have waited longest, so they get the next new groups. */
   wake(): void {
     if (!this.#resting) return
-    this.#line = [...this.#resting, ...this.#line].sort((one, other) => other.priority - one.priority)
+    const all = [...this.#resting, ...this.#line].sort((one, other) => other.priority - one.priority)
     this.#resting = undefined
+    while (this.#line.firstLink) this.#line.firstLink.remove()
+    for (const receiver of all) this.resume(receiver)
   }
 
   resume(receiver: Receiver): void {
-    if (this.#all.get(receiver) !== false) return
-    this.#all.set(receiver, true)
-    this.#enter(receiver)
+    const link = this.#all.get(receiver)
+    if (link && !link.chain && !this.#resting?.has(receiver)) this.#enter(link)
   }
 
   /** @param isSettled whether no consumer holds a message. Only then can a single consumer be displaced */
@@ -105,30 +108,24 @@ export class Consumers {
         ? active
         : undefined
     }
-    const line = this.#line
-    while (line.length > 0 && (line[0] as Receiver).credit <= 0)
-      this.#all.set(line.shift() as Receiver, false)
-    return line.length > 0 ? line[0] : undefined
+    let link = this.#line.firstLink
+    for (; link && link.value.credit <= 0; link = this.#line.firstLink) link.remove()
+    return link?.value
   }
 
   /** Called when a waiting consumer has had its turn. */
   rotate(receiver: Receiver): void {
-    if (this.#line.length < 2 || this.#active) return
-    this.#leave(receiver)
-    this.#enter(receiver)
+    if (this.#line.size < 2 || this.#active) return
+    const link = this.#line.first === receiver ? this.#line.firstLink : this.#all.get(receiver)
+    if (!link?.chain) return
+    link.remove()
+    this.#enter(link)
   }
 
-  #enter(receiver: Receiver): void {
-    const line = this.#line
-    let at = line.length
-    for (; at > 0 && (line[at - 1] as Receiver).priority < receiver.priority; at--)
-      line[at] = line[at - 1] as Receiver
-    line[at] = receiver
-  }
-
-  #leave(receiver: Receiver): void {
-    if (this.#line[0] === receiver) this.#line.shift()
-    else this.#line.splice(this.#line.indexOf(receiver), 1)
+  #enter(link: Link<Receiver>): void {
+    let before = this.#line.lastLink
+    while (before && before.value.priority < link.value.priority) before = before.before
+    this.#line.insert(link, before)
   }
 
   #choose(): void {
