@@ -134,10 +134,11 @@ export class HostState {
         this.#exchanges.set(change[1].name, change[1])
         break
       case '-exchange':
-        graph.removeFrom(change[1])
-        graph.removeTo('exchange', change[1])
         this.#count(-exchangeBytesOf(this.#exchanges.get(change[1])))
         this.#exchanges.delete(change[1])
+        // `removeTo` must count the same bindings as `sourcesOf`, with those of the exchange to itself
+        graph.removeTo('exchange', change[1])
+        graph.removeFrom(change[1])
         break
       case '-queue':
         graph.removeTo('queue', change[1])

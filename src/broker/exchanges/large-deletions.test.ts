@@ -39,6 +39,20 @@ describe('very many bindings', () => {
       }
     })
 
+  for (const isAutoDelete of [false, true])
+    it(`of a deleted exchange to itself do not keep an auto-delete source (auto-delete: ${isAutoDelete})`, async (t) => {
+      const test = new TestHosts(t)
+      test.exchange('source', 'direct', { isAutoDelete: true })
+      test.exchange('x', 'direct', { isAutoDelete })
+      for (const key of KEYS.slice(0, 300)) test.bind('x', 'x', key)
+      test.bind('source', 'x')
+      test.host.exchanges.delete('x')
+      for (const next of [() => test.pass(100), () => test.restart()]) {
+        await next()
+        assert.deepEqual([test.host.exchanges.find('source'), test.host.bindings.count], [undefined, 0])
+      }
+    })
+
   it('of a deleted queue take no message of a hash exchange', (t) => {
     const test = bound(t, 'x-consistent-hash')
     test.queue('other')
