@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../base/steps.ts'
 import { type ClientParts, ConnectedClient } from './connected-client.ts'
 import { type ConnectRequest, type EndCause, NEVER_SECONDS, type SessionLink } from './model/client.ts'
+import { firstLevelOf, withoutShare } from './model/names.ts'
 import { SPACES } from './state/parts.ts'
 import type { Session } from './state/session.ts'
 import { SESSION_BYTES } from './state/session-table.ts'
@@ -50,7 +51,7 @@ export class Lifetimes {
   /** The session must be offline. */
   delete(session: Session): void {
     const { backlogs, subscriptions, table } = this.#parts
-    for (const subscription of session.subscriptions()) subscriptions.ending(subscription)
+    subscriptions.sessionEnding(session)
     backlogs.delete(backlogs.find(session))
     table.delete(session)
   }
@@ -69,6 +70,17 @@ export class Lifetimes {
     yield* forEachInSteps(table.all(), (session) => {
       if (!session.outlet) this.#leave(session)
     })
+  }
+
+  /** See `Sessions.disconnectSubscribers`. */
+  *disconnecting(firstLevels: ReadonlySet<string>): Steps {
+    for (const client of [...this.clients.values()]) {
+      yield* forEachInSteps(client.session.subscriptions(), ({ name }) => {
+        const isAffected = firstLevels.has(firstLevelOf(withoutShare(name)))
+        if (isAffected && this.clients.get(client.clientId) === client) client.close('partlyRead')
+      })
+      yield
+    }
   }
 
   #check(request: ConnectRequest): void {

@@ -13,7 +13,6 @@ import { Lifetimes } from './lifetimes.ts'
 import type { ConnectRequest, PublishResult, SessionClient, SessionLink } from './model/client.ts'
 import type { Crossing, Sender } from './model/crossing.ts'
 import { DEFAULT_LIMITS } from './model/limits.ts'
-import { firstLevelOf, withoutShare } from './model/names.ts'
 import { noteOf, type Qos } from './model/options.ts'
 import { type Identity, PERMIT_UNKNOWN, type SessionPermit } from './model/permit.ts'
 import { type SessionCounts, SessionTotals } from './model/reports.ts'
@@ -168,7 +167,7 @@ export class Sessions implements BrokerFeature, SessionSetup {
 
   /** Whether `deliver` would find a subscriber. */
   hasMatch(name: string, isLiteral: boolean): boolean {
-    return this.#parts.table.filters.match(name, isLiteral).length > 0
+    return this.#parts.table.filters.hasMatch(name, isLiteral)
   }
 
   /** Whether one of the subscribers of a name has such a permit. */
@@ -196,12 +195,9 @@ export class Sessions implements BrokerFeature, SessionSetup {
     return client !== undefined
   }
 
-  /** Disconnects the clients with a filter that begins with one of these levels. */
+  /** Disconnects the clients with a filter that begins with one of these levels, in slices. */
   disconnectSubscribers(firstLevels: ReadonlySet<string>): void {
-    const isAffected = ({ name }: { name: string }): boolean =>
-      firstLevels.has(firstLevelOf(withoutShare(name)))
-    for (const client of [...this.#lifetimes.clients.values()])
-      if ([...client.session.subscriptions()].some(isAffected)) client.close('partlyRead')
+    void this.#parts.engine.inSlices(this.#lifetimes.disconnecting(firstLevels))
   }
 
   /** Disconnects the client, and ends its session. @returns whether there was one */

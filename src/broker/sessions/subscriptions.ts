@@ -48,12 +48,20 @@ export class Subscriptions {
   }
 
   remove(subscription: Subscription): void {
-    this.ending(subscription)
+    this.#ending(subscription)
     this.#parts.table.unsubscribe(subscription)
   }
 
+  /** Called before an offline session leaves the table. */
+  sessionEnding(session: Session): void {
+    const hasFeed = this.#feeds.has(session)
+    if (!hasFeed && this.#parts.table.filters.shares.size === 0) return
+    for (const subscription of session.subscriptions())
+      if (hasFeed || isShared(subscription.name)) this.#ending(subscription)
+  }
+
   /** Called before a subscription leaves the table. */
-  ending(subscription: Subscription): void {
+  #ending(subscription: Subscription): void {
     const { backlogs, table } = this.#parts
     const share = table.filters.shares.get(subscription.name)
     this.#feeds.get(subscription.owner)?.remove(subscription)
@@ -80,7 +88,9 @@ export class Subscriptions {
   }
 
   disconnected(session: Session): void {
-    if (this.#dealers.size > 0) for (const subscription of session.subscriptions()) this.#leave(subscription)
+    if (this.#dealers.size === 0) return
+    for (const subscription of session.subscriptions())
+      if (isShared(subscription.name)) this.#leave(subscription)
   }
 
   /** Lets new feeds send the retained message of a topic before a newer one overtakes it. It can use the store. */

@@ -51,7 +51,7 @@ export class Router {
   /** Adds a subscriber of the next message. `finish` must follow. */
   add({ grant, name, owner, retainedEnd }: Route, note: number, from: string | undefined): void {
     if (owner instanceof Share) this.#shares.push(owner)
-    else if ((grant & NO_LOCAL) === 0 || owner.name !== from) {
+    else if (owner.isSubscribed && ((grant & NO_LOCAL) === 0 || owner.name !== from)) {
       this.#copies.merge(owner, granted(note, grant), this.#parts.setup.limits.mergesOverlaps)
       const subscription = retainedEnd >= 0 && owner.subscription(name)
       if (subscription) this.#walking.push([subscription, owner.slot])

@@ -1,4 +1,5 @@
 import { empty } from '../../../base/empty.ts'
+import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import { firstLevelOf, isShared, withoutShare } from '../model/names.ts'
 import { NameTree } from './name-tree.ts'
 import type { SessionSetup } from './parts.ts'
@@ -35,7 +36,14 @@ export class Filters {
     for (const first of this.match(name, false))
       for (let route: Route | undefined = first; route; route = route.next)
         if (route.owner instanceof Share) for (const { owner } of route.owner.members) yield owner
-        else yield route.owner
+        else if (route.owner.isSubscribed) yield route.owner
+  }
+
+  hasMatch(name: string, isLiteral: boolean): boolean {
+    for (const first of this.match(name, isLiteral))
+      for (let route: Route | undefined = first; route; route = route.next)
+        if (route.owner instanceof Share || route.owner.isSubscribed) return true
+    return false
   }
 
   hasFirstLevel(level: string): boolean {
@@ -66,6 +74,17 @@ export class Filters {
       this.shares.delete(share.name)
       this.#unlink(share.route)
     }
+  }
+
+  /** The subscriptions of a deleted session end at the first step. Later steps free their memory. */
+  *removing(session: Session): Steps {
+    const tree = this.#tree
+    if (this.shares.size > 0)
+      for (const subscription of session.subscriptions())
+        if (isShared(subscription.name)) this.remove(subscription)
+    yield* forEachInSteps(session.removeAll(), (subscription) => {
+      if (this.#tree === tree) this.remove(subscription)
+    })
   }
 
   clear(): void {

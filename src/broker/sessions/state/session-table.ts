@@ -7,6 +7,9 @@ import { Session, type Subscription } from './session.ts'
 export const SESSION_BYTES = 480
 export const PACKET_ID_BYTES = 40
 
+/** More subscriptions of a deleted session are freed in the background. */
+const FEW_SUBSCRIPTIONS = 256
+
 /** The deletion of a session includes its subscriptions and packet ids. */
 type SessionRow =
   | [id: string]
@@ -115,7 +118,11 @@ export class SessionTable {
 
   *#restate(rowsOf: (session: Session) => Iterable<unknown>): Generator<string | undefined> {
     for (const session of this.all()) {
-      if (session.isStored) for (const row of rowsOf(session)) yield JSON.stringify(row)
+      for (const row of session.isStored ? rowsOf(session) : []) {
+        // a row after its deletion would create the session again
+        if (this.find(session.name) !== session) break
+        yield JSON.stringify(row)
+      }
       yield
     }
   }
@@ -165,7 +172,9 @@ export class SessionTable {
     this.#sessions.delete(session.name)
     this.#sessionBytes -= SESSION_BYTES + session.name.length
     this.#sessionBytes -= PACKET_ID_BYTES * (session.packetIds?.size ?? 0)
-    for (const subscription of session.subscriptions()) this.filters.remove(subscription)
+    if (session.subscriptionCount > FEW_SUBSCRIPTIONS)
+      void this.#parts.engine.inSlices(this.filters.removing(session))
+    else for (const subscription of session.subscriptions()) this.filters.remove(subscription)
     // a restatement may be reading them
     session.packetIds?.clear()
   }

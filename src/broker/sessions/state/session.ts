@@ -110,6 +110,11 @@ export class Session implements Timed {
     return this.#subscriptions instanceof Subscription ? 1 : (this.#subscriptions?.size ?? 0)
   }
 
+  /** If not, its routes in `Filters` are only waiting to be freed. */
+  get isSubscribed(): boolean {
+    return this.#subscriptions !== undefined
+  }
+
   subscriptions(): Iterable<Subscription> {
     const all = this.#subscriptions
     return all instanceof Subscription ? [all] : (all?.values() ?? [])
@@ -130,6 +135,12 @@ export class Session implements Timed {
   remove({ name }: Subscription): void {
     if (this.#subscriptions instanceof Map) this.#subscriptions.delete(name)
     else this.#subscriptions = undefined
+  }
+
+  removeAll(): Iterable<Subscription> {
+    const all = this.subscriptions()
+    this.#subscriptions = undefined
+    return all
   }
 
   /** That of its connection, or else that of its user. */
