@@ -10,6 +10,7 @@ import {
   type TlsFacts,
 } from '../../host.ts'
 import { PacedWork } from '../../paced-work.ts'
+import { STEPS_PER_READING } from '../../work-slices.ts'
 import { type LentReads, READ_BYTES } from './lent-reads.ts'
 import { RealClock } from './real-clock.ts'
 import { type Ends, endsOf } from './socket-ends.ts'
@@ -17,11 +18,16 @@ import { type Ends, endsOf } from './socket-ends.ts'
 /** Errors of a write after which Node.js can wait until the socket takes bytes again. */
 const RETRIED: ReadonlySet<string | undefined> = new Set(['EAGAIN', 'ENOBUFS', 'EINTR'])
 
+const clock = new RealClock()
+
 /**
  * Ends the sockets whose peers have closed, a limited number per turn. Each takes two system calls, and
  * Node.js would make them for thousands of sockets in one turn.
  */
-const endings = new PacedWork(new RealClock(), 128)
+const endings = new PacedWork(clock, 128)
+
+/** Reports closed sockets for some milliseconds of each turn. Each owner may end sessions and consumers then. */
+const closings = new PacedWork(clock, Number.POSITIVE_INFINITY)
 
 /** For a second `end`, Node.js would create an error with its stack. */
 function endSoon(this: Socket): void {
@@ -57,8 +63,13 @@ export class RealConnection implements Connection {
       this.#error = error
     })
     socket.on('close', () => {
+      const events = this.#events
       this.#isClosed = true
-      this.#events?.closed(this.#error)
+      if (!events) return
+      closings.run(() => {
+        events.closed(this.#error)
+        closings.count(STEPS_PER_READING)
+      })
     })
   }
 
