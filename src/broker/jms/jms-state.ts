@@ -12,7 +12,7 @@ export class JmsState {
   readonly marks: ProducerMarks
   readonly temporaryNames: TemporaryNames
   /** By virtual host and client id, and by virtual host, user and connection id. */
-  readonly holders = new Map<string, HostConnection>()
+  readonly holders = new Map<string, HostConnection & { readonly ending?: Promise<void> | undefined }>()
 
   constructor(engine: QueueEngine, features: FeatureLevel) {
     this.marks = new ProducerMarks(engine)

@@ -148,6 +148,8 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
     const host = greeting.host && broker.hostDirectory.has(greeting.host) ? greeting.host : DEFAULT_HOST
     checkEntry(broker, login, host, 'connect')
     const group = broker.hostDirectory.elsewhere(host)
+    const ending = group === undefined && JmsClient.displace(this.parts, login, { ...greeting, host })
+    if (ending) return ending.then(() => this.enter(login, greeting, replay))
     try {
       if (group === undefined) this.client = new JmsClient(this.parts, this, login, { ...greeting, host })
       else

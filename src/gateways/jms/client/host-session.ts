@@ -2,6 +2,7 @@ import type { Caller } from '../../../access/caller.ts'
 import type { HostLogin } from '../../../access/host-login.ts'
 import { HostDenial, HostPermit } from '../../../access/host-permit.ts'
 import type { Principal } from '../../../auth/authority.ts'
+import { ITEMS_PER_STEP, type Steps } from '../../../base/steps.ts'
 import type {
   ChannelFacts,
   ConnectionFacts,
@@ -50,12 +51,29 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     destination: { kind: 'queue', name: '' },
   }
   isEnded = false
+  /** Set if `end` needs several turns. */
+  ending: Promise<void> | undefined
   protected hasSent = false
   readonly #connectedMs: number
   /** Its keys in `JmsState.holders`. */
   readonly #claims: readonly string[]
   /** As it was when the permissions of the consumers were last checked. */
   #user: Principal | undefined
+
+  /**
+   * Precedes the constructor, and closes an earlier connection with the same connection id.
+   * @returns a promise while one with an id of this greeting is ending. Call it again then
+   */
+  static displace(
+    { broker }: JmsParts,
+    login: HostLogin,
+    greeting: Greeting & { readonly host: string },
+  ): Promise<void> | undefined {
+    const { holders } = broker.jms
+    const [ofConnection, ofClient] = claimsOf(login, greeting)
+    holders.get(ofConnection)?.force('the client has connected again')
+    return holders.get(ofConnection)?.ending ?? holders.get(ofClient)?.ending
+  }
 
   constructor(
     parts: JmsParts,
@@ -64,15 +82,13 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     greeting: Greeting & { readonly host: string },
   ) {
     const { broker, random } = parts
-    const { clientId, connectionId, host, sharesClientId } = greeting
+    const { clientId, connectionId, host } = greeting
     const { holders } = broker.jms
     checkName('the client id', clientId ?? '')
     checkName('the connection id', connectionId ?? '')
     broker.store.features.use(JMS)
     broker.queues.checkServing(true)
-    const ofConnection = connectionId ? JSON.stringify([host, login.name, connectionId]) : ''
-    const ofClient = clientId && !sharesClientId ? JSON.stringify([host, clientId]) : ''
-    holders.get(ofConnection)?.force('the client has connected again')
+    const [ofConnection, ofClient] = claimsOf(login, greeting)
     if (holders.has(ofClient))
       throw new Refusal('clientId', `the client id ${clientId} is in use by another connection`)
     this.parts = parts
@@ -101,7 +117,18 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     this.window.close()
     for (const transaction of this.transactions) transaction.end(false)
     this.transactions.clear()
-    for (const consumer of this.consumers) consumer.close()
+    const consumers = [...this.consumers]
+    const paused = consumers.flatMap(({ held, readers }) => (held.count > 0 ? [...readers.keys()] : []))
+    this.consumers.clear()
+    this.ending = this.parts.broker.queues.inSlices(this.#leaving(consumers), paused)
+  }
+
+  *#leaving(consumers: readonly JmsConsumer[]): Steps {
+    let count = 0
+    for (const consumer of consumers) {
+      yield* consumer.closing()
+      if (++count % ITEMS_PER_STEP === 0) yield
+    }
     for (const key of this.#claims) this.parts.broker.jms.holders.delete(key)
     this.destinations.renewReservation()
     this.host.disconnect(this)
@@ -182,4 +209,15 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     if (this.consumers.size === 0 || this.hasSent) yield { ...row, kind: 'producer' }
     if (this.consumers.size > 0) yield { ...row, kind: 'consumer' }
   }
+}
+
+/** The keys in `JmsState.holders`; empty for an id that the client does not claim. */
+function claimsOf(
+  login: HostLogin,
+  { clientId, connectionId, host, sharesClientId }: Greeting,
+): [ofConnection: string, ofClient: string] {
+  return [
+    connectionId ? JSON.stringify([host, login.name, connectionId]) : '',
+    clientId && !sharesClientId ? JSON.stringify([host, clientId]) : '',
+  ]
 }

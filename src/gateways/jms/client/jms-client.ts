@@ -24,7 +24,7 @@ const BUSY_MS_MAX = 30_000
 export class JmsClient<Token> extends HostSession<Token> {
   readonly #answers = new Answers(this.parts, this.peer)
   readonly #sender = new Sender(this, this.destinations)
-  /** The calls of `confirm` that wait for `settleMany`. */
+  /** The calls of `confirm` that wait for `settleMany` or `end`. */
   #waiting: [Token | undefined, boolean][] | undefined
 
   /** Whether any request was refused, even if its answer still waits for earlier ones. */
@@ -70,7 +70,16 @@ export class JmsClient<Token> extends HostSession<Token> {
     }
     const paused =
       verdict === 'consumed' ? [] : [...this.consumers].flatMap(({ readers }) => [...readers.keys()])
-    const work = this.parts.broker.queues.inSlices(forEachInSteps(tags, settle), paused)
+    this.#holdAnswers(this.parts.broker.queues.inSlices(forEachInSteps(tags, settle), paused))
+  }
+
+  override end(): void {
+    if (this.isEnded) return
+    super.end()
+    this.#holdAnswers(this.ending)
+  }
+
+  #holdAnswers(work: Promise<void> | undefined): void {
     if (!work) return
     const waiting: [Token | undefined, boolean][] = []
     this.#waiting = waiting

@@ -1,3 +1,4 @@
+import { forEachInSteps, runToEnd, type Steps } from '../../../base/steps.ts'
 import { OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
@@ -43,6 +44,8 @@ export class JmsConsumer implements ReaderOwner {
   readonly #topics: readonly Destination[]
   #hasFailed = false
   #stopWatching: (() => void) | undefined
+  /** Set while it searches the present queues in slices. */
+  #search: Promise<void> | undefined
   /** Tells the last `whenDry` that a queue has nothing more. */
   #dried: ((queue: Queue) => void) | undefined
 
@@ -81,6 +84,10 @@ export class JmsConsumer implements ReaderOwner {
    * It may not happen while the sink has no credit. A later call replaces this one.
    */
   whenDry(callback: () => void): void {
+    if (this.#search) {
+      void this.#search.then(() => this.whenDry(callback))
+      return
+    }
     const left = new Set<Queue | 'turn'>(this.readers.keys()).add('turn')
     const dried = (awaited: Queue | 'turn'): void => {
       const isLast = left.delete(awaited) && left.size === 0
@@ -93,11 +100,15 @@ export class JmsConsumer implements ReaderOwner {
 
   /** See `HeldMessages.closing`. */
   close(seen?: Seen, returned?: (tag: number) => void): void {
-    if (!this.session.consumers.delete(this)) return
+    if (this.session.consumers.delete(this)) runToEnd(this.closing(seen, returned))
+  }
+
+  /** The work of `close`, for a consumer that has left `ConsumerOwner.consumers`. */
+  *closing(seen?: Seen, returned?: (tag: number) => void): Steps {
     this.session.peer.chargeOf('consumers').count(-this.#ownBytes)
     this.#stopWatching?.()
     void this.session.parts.broker.queues.inSlices(this.held.closing(seen, returned), this.readers.keys())
-    for (const reader of this.readers.values()) this.#remove(reader)
+    yield* forEachInSteps(this.readers.values(), (reader) => this.#remove(reader))
   }
 
   /** Called when the user has changed. */
@@ -186,9 +197,14 @@ export class JmsConsumer implements ReaderOwner {
       if (permit.login.may('read', host.name, name) && host.queues.typeOf(queue) !== 'stream')
         this.#add(queue, { kind: 'queue', name })
     }
-    for (const queue of host.queues.all()) offer(queue)
+    const offerLate = (queue: Queue): void => this.#orEnd(() => offer(queue))
     this.#stopWatching = parts.broker.queues.listen({
-      created: (queue) => parts.turn.addWork(() => this.#orEnd(() => offer(queue))),
+      created: (queue) => parts.turn.addWork(() => offerLate(queue)),
+    })
+    // an error in the first slice refuses the request
+    const steps = forEachInSteps(host.queues.all(), (queue) => (this.#search ? offerLate : offer)(queue))
+    this.#search = parts.broker.queues.inSlices(steps)?.then(() => {
+      this.#search = undefined
     })
   }
 
@@ -226,6 +242,7 @@ export class JmsConsumer implements ReaderOwner {
   }
 
   #end(refusal: Refusal): void {
+    if (this.session.isEnded) return
     this.close()
     this.#sink.ended(refusal)
   }
