@@ -58,7 +58,8 @@ export class TimerRun {
   /** Creates a run of sorted entries. They stay in memory until they are saved. */
   static of(place: RunPlace, name: string, entries: readonly TimerEntry[]): TimerRun {
     const block = Buffer.allocUnsafe(entries.length * TIMER_ENTRY_BYTES)
-    for (const [index, entry] of entries.entries()) putTimerEntry(block, index * TIMER_ENTRY_BYTES, entry)
+    for (let index = 0; index < entries.length; index++)
+      putTimerEntry(block, index * TIMER_ENTRY_BYTES, entries[index] as TimerEntry)
     const sums: number[] = []
     addSums(sums, block, 0)
     return new TimerRun(place, { name, count: entries.length, sums }, block, false)
