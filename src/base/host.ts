@@ -27,6 +27,8 @@ export interface Host {
   readonly fileRepairs?: FileRepairs
   /** Memory of the machine. RocketMQ's "40 % of memory" rules are based on it. */
   readonly memoryBytes: number
+  /** The part of it that a broker's process may use. Default: all. */
+  readonly processBytes?: number
   /** The limit of open files that restricts the connections of `net`. Default: that of the process. */
   readonly socketFilesMax?: number
   /** Lets a test run this program as another release. Default: `RELEASE`. */

@@ -206,7 +206,8 @@ export class Broker extends Lifecycle {
     super(parts)
     const { addWork, arrivals, claims, clients, consumerFilters, counters, filters, groups, locks } = this
     const { mappings, offsets, policies, previousHolders, role, scope, settings, store, topics } = this
-    const { clock, disk, log, memoryBytes, random } = this.host
+    const { clock, disk, log, random } = this.host
+    const memoryBytes = this.host.processBytes ?? this.host.memoryBytes
     // each part declares which of these it uses
     const base = {
       ...{ settings, role, store, clock, disk, log, memoryBytes, scope, addWork, turn: parts.turn },
@@ -258,7 +259,7 @@ export class Broker extends Lifecycle {
         hasPopped: (group, topic) => this.pops.hasPopped(group, topic),
         isLite: (group, topic) => this.lite.isBound(group, topic),
       }),
-      transactionDiversion(settings, topics),
+      transactionDiversion(settings, topics, this.memory),
       delayDiversion(store, topics),
       timerDiversion(settings, store, topics),
     ]

@@ -59,14 +59,7 @@ import type { Tier } from './segments/tier.ts'
 import { storeLogFiles } from './store-log-files.ts'
 import { storeQueueLog } from './store-queue-log.ts'
 import { storeSegments } from './store-segments.ts'
-import { checkStoreSettings, type StoreSettings } from './store-settings.ts'
-
-/**
- * Maximum size of the log's data that memory keeps while the disk is slow: an absolute limit, and a
- * share of the memory.
- */
-const UNDURABLE_BYTES_MAX = 512 * 1024 * 1024
-const UNDURABLE_MEMORY_PART = 1 / 8
+import { checkStoreSettings, type StoreSettings, undurableBytesOf } from './store-settings.ts'
 
 /** Creates the parts of a `MessageStore`, and connects them with each other and with the broker's callbacks. */
 export abstract class StoreParts {
@@ -247,7 +240,7 @@ export abstract class StoreParts {
       logger,
       appendsCrc: settings.appendsCrc,
       syncWriteBytesMax: settings.syncWriteBytesMax,
-      undurableBytesMax: Math.min(UNDURABLE_BYTES_MAX, host.memoryBytes * UNDURABLE_MEMORY_PART),
+      undurableBytesMax: undurableBytesOf(host.processBytes ?? host.memoryBytes),
       onArrival: (queue) => this.onArrival(queue),
       onRolledBack: () => {
         if (!this.pipeline.isCopy) this.deletions.rolledBack(host.log)

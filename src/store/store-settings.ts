@@ -122,3 +122,11 @@ export function checkStoreSettings(settings: StoreSettings): void {
     )
   }
 }
+
+/**
+ * Maximum size of the log's data that memory keeps while the disk is slow: an absolute limit, and a
+ * share of the memory.
+ */
+export function undurableBytesOf(processBytes: number): number {
+  return Math.min(512 * 1024 * 1024, processBytes / 8)
+}

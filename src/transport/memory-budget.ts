@@ -10,7 +10,7 @@ const DEFAULT_LIMITS: MemoryLimits = { bufferBytes: 128 * MIB }
 const PROGRAM_BYTES = 64 * MIB
 
 /** The least for buffers, which must hold the largest requests, and for objects. */
-const [BUFFER_BYTES_MIN, OBJECT_BYTES_MIN] = [64 * MIB, 32 * MIB]
+const [BUFFER_BYTES_MIN, OBJECT_BYTES_MIN] = [48 * MIB, 32 * MIB]
 
 /** V8 spends most of its time on garbage collections if more of its heap is in use. */
 export const HEAP_PART = 0.7
@@ -27,7 +27,7 @@ interface MemorySizes {
   /** The setting `memoryBytesMax`. */
   readonly processBytes: number
   readonly heapBytesMax: number
-  /** The store's caches. */
+  /** The store's caches, with the part of the log that waits for the disk. */
   readonly cacheBytes: number
   /** The setting `connectionMemoryBytes`. */
   readonly bufferBytesMax: number
@@ -36,7 +36,7 @@ interface MemorySizes {
 /** Divides the memory of a process. Objects get half of the rest, because their garbage needs room too. */
 export function memoryLimitsOf(sizes: MemorySizes): Required<MemoryLimits> {
   const { bufferBytesMax, cacheBytes, heapBytesMax, processBytes } = sizes
-  const bufferBytes = Math.floor(Math.min(bufferBytesMax, Math.max(processBytes / 4, BUFFER_BYTES_MIN)))
+  const bufferBytes = Math.floor(Math.min(bufferBytesMax, Math.max(processBytes / 8, BUFFER_BYTES_MIN)))
   const restBytes = processBytes - PROGRAM_BYTES - cacheBytes - bufferBytes
   const objectBytes = Math.min(restBytes / 2, heapBytesMax * HEAP_PART)
   return { bufferBytes, objectBytes: Math.floor(Math.max(objectBytes, OBJECT_BYTES_MIN)) }

@@ -9,6 +9,7 @@ import { readConnect, readVersion } from '#ternmq/gateways/mqtt/codec/connect.ts
 import { FieldReader } from '#ternmq/gateways/mqtt/codec/fields.ts'
 import { MqttError } from '#ternmq/gateways/mqtt/codec/mqtt-error.ts'
 import { PacketSplitter, packet } from '#ternmq/gateways/mqtt/codec/packets.ts'
+import { headWith } from '#ternmq/gateways/mqtt/codec/properties.ts'
 import { PublishScan } from '#ternmq/gateways/mqtt/codec/publish.ts'
 import { PublishWriter } from '#ternmq/gateways/mqtt/codec/publish-writer.ts'
 import { readSubscribe } from '#ternmq/gateways/mqtt/codec/subscribe.ts'
@@ -117,6 +118,14 @@ describe('the MQTT codec', () => {
         })),
       )
     }
+  })
+
+  it('converts only the first user properties, and the properties that follow them', () => {
+    const message = new QueueMessage()
+    const user = Array.from({ length: 10_050 }, (_, index): [string, string] => [`n${index}`, ''])
+    message.setHead(headWith({ user, contentType: 'text/plain' }))
+    const { contentType, headers = {} } = new MqttFormat().propertiesOf(message)
+    assert.deepEqual([contentType, Object.entries(headers)], ['text/plain', user.slice(0, 10_000)])
   })
 
   it('leaves out the properties of other protocols that MQTT cannot carry', () => {

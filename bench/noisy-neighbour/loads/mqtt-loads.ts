@@ -1,5 +1,5 @@
 import type { LoadRun, Loads } from '../load-run.ts'
-import { mqtt, receive, SMALL, stomp, times } from './clients.ts'
+import { amqp, mqtt, receive, SMALL, times } from './clients.ts'
 
 const PERSISTENT = { isCleanStart: false, properties: { sessionExpiry: 86_400 } }
 
@@ -76,8 +76,10 @@ export const MQTT_LOADS: Loads = {
   },
 
   async conversions(run) {
-    const [reader, publisher] = [await stomp(run), await mqtt(run)]
-    await reader.call('SUBSCRIBE', [{ id: 1, destination: '/topic/converted' }])
+    const [reader, publisher, queue] = [await amqp(run), await mqtt(run), 'converted']
+    await reader.call('queue.declare', { queue, durable: true })
+    await reader.call('queue.bind', { queue, exchange: 'amq.topic', routingKey: 'converted' })
+    await reader.call('basic.consume', { queue, noAck: true })
     const properties = { user: times(400_000, (n): [string, string] => [n.toString(36), '']) }
     const count = await run.grow('messages with 400,000 properties', { countMax: 5, batch: 1 }, () =>
       publisher.publish([{ topic: 'converted', payload: SMALL, properties }]),

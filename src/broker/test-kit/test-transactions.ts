@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { type ErrorKind, MqError } from '../../base/errors.ts'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
@@ -19,6 +20,7 @@ export interface Half {
 interface TestOptions {
   readonly settings?: Partial<BrokerSettings>
   readonly store?: Partial<StoreSettings>
+  readonly heapBudget?: HeapBudget
   /** See `Host.bootId`. */
   readonly bootId?: string | undefined
 }

@@ -1,17 +1,23 @@
 import { MqError } from '../../base/errors.ts'
+import type { HeapBudget } from '../../base/heap-budget.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { Divert } from '../message/diversion.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
+import { TRANSACTION_BYTES } from './transaction-table.ts'
 
 /**
  * Diverts transactional messages to the half topic, where consumers cannot see them before they are
  * committed (docs/protocol/semantics.md#transactions). Like RocketMQ, it uses only the property to
  * recognise them, and ignores messages that consumers of old releases send for a retry.
  */
-export function transactionDiversion(settings: BrokerSettings, topics: TopicTable): Divert {
+export function transactionDiversion(
+  settings: BrokerSettings,
+  topics: TopicTable,
+  memory: HeapBudget,
+): Divert {
   return (message, properties) => {
     const index = properties.scan.find(PropertyName.TRAN_MSG)
     if (index < 0 || !properties.scan.isWord(index, 'true')) return undefined
@@ -29,6 +35,7 @@ export function transactionDiversion(settings: BrokerSettings, topics: TopicTabl
         `the broker[${settings.brokerName}] sending transaction message is forbidden`,
       )
     }
+    memory.admit('transactions', TRANSACTION_BYTES, { isTransient: true })
     message.sysFlag &= ~MessageSysFlag.TRANSACTION_MASK
     const topic = topics.require(SystemTopic.TRANS_HALF)
     const transactionId = properties.scan.optionalText(PropertyName.UNIQ_KEY) ?? ''

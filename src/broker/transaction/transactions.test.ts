@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { HeapBudget } from '../../base/heap-budget.ts'
 import { decodeMessage, encodeMessage } from '../../protocol/message/message-codec.ts'
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import { testSettings } from '../../store/test-kit/test-store.ts'
@@ -26,6 +27,18 @@ describe('Transactions', () => {
     assert.ok(tx.test.broker.refusal)
     assert.deepEqual([await tx.commit(halves[0]), await tx.end(halves[1], 'ROLLED_BACK')], ['ok', 'ok'])
     assert.deepEqual([await tx.bodies(), tx.test.broker.transactions.count], [['yes'], 0])
+    await tx.close()
+  })
+
+  it('are refused while undecided ones fill the memory, and can still end', async () => {
+    const tx = TestTransactions.open({ heapBudget: new HeapBudget(100_000) })
+    const first = await tx.prepare('first')
+    const fill = async () => {
+      for (let count = 0; count < 400; count++) await tx.prepare('m')
+    }
+    await assert.rejects(fill, /no memory for more transactions/)
+    assert.ok(tx.test.broker.transactions.count > 200)
+    assert.deepEqual([await tx.commit(first), await tx.bodies()], ['ok', ['first']])
     await tx.close()
   })
 

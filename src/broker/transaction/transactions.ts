@@ -1,4 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
+import type { Estimates } from '../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Turn } from '../../base/turn.ts'
@@ -26,7 +27,7 @@ import { OpQueue } from './op-queue.ts'
 import { ResumedMessages } from './resumed-messages.ts'
 import { TransactionChecks } from './transaction-checks.ts'
 import { TransactionRecovery } from './transaction-recovery.ts'
-import { TransactionTable } from './transaction-table.ts'
+import { TRANSACTION_BYTES, TransactionTable } from './transaction-table.ts'
 
 /** Called with the result of a request to end a transaction. */
 export type EndDone = (error: MqError | undefined) => void
@@ -68,6 +69,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
   readonly journalKind = 'x'
   readonly syncsAtOnce = false
   onChange: (text: string) => void = () => undefined
+  readonly estimates: Estimates = { transactions: () => this.count * TRANSACTION_BYTES }
   readonly resumed: ResumedMessages
   readonly #parts: TransactionParts
   readonly #table = new TransactionTable()

@@ -31,7 +31,7 @@ import { AUTH_FOLDER, NAMESRV_AUTH_FOLDER } from '../../security/security-files.
 import { TlsFiles } from '../../security/tls-files.ts'
 import { startReserveOf } from '../../store/retention/reserve-file.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
-import { allLogDirs } from '../../store/store-settings.ts'
+import { allLogDirs, undurableBytesOf } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { type MemoryBudget, memoryLimitsOf } from '../../transport/memory-budget.ts'
 import { localHostOf } from '../config/addresses.ts'
@@ -111,13 +111,15 @@ export class System {
     const { host, config, siblings } = options
     this.#tls = new TlsFiles(config.values, { ...host, siblings }, keyFiles())
     const net = securedNet(host.net, config.values, this.#tls.security)
-    this.#options = { ...options, host: { ...host, net, fileRepairs: new FileRepairs(host.clock) } }
+    const processBytes = options.memoryBytes ?? (config.values.memoryBytesMax || host.memoryBytes)
+    const fileRepairs = new FileRepairs(host.clock)
+    this.#options = { ...options, host: { ...host, net, fileRepairs, processBytes } }
     this.#turn = new Turn(host.clock)
     const { cacheMemoryBytes, connectionsPerAddressMax, connectionsPerSecondMax } = config.values
     const memory = memoryLimitsOf({
-      processBytes: options.memoryBytes ?? (config.values.memoryBytesMax || host.memoryBytes),
+      processBytes,
       heapBytesMax: host.heapBytesMax ?? Number.POSITIVE_INFINITY,
-      cacheBytes: cacheMemoryBytes + config.values.tailMemoryBytes,
+      cacheBytes: cacheMemoryBytes + Math.max(config.values.tailMemoryBytes, undurableBytesOf(processBytes)),
       bufferBytesMax: config.values.connectionMemoryBytes,
     })
     this.#budget = new ConnectionBudget(

@@ -8,7 +8,7 @@ import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { FittingHeaders, isShort } from '../../exchanges/formats/host-head.ts'
 import type { MessageFormats } from '../../exchanges/message-formats.ts'
 import type { HeaderValue, MessageProperties } from '../../exchanges/model/message-format.ts'
-import { DEFAULT_FORMAT } from '../../exchanges/model/message-format.ts'
+import { CONVERTED_HEADERS_MAX, DEFAULT_FORMAT } from '../../exchanges/model/message-format.ts'
 import { unpackMessage } from '../../queues/journal/message-record.ts'
 import { QueueMessage } from '../../queues/model/queue-message.ts'
 import { ORIGIN_HEADER, ROUTED_MARK } from './message-origin.ts'
@@ -103,7 +103,8 @@ export class RecordReader {
     const add = (name: string, value: Buffer | null): void => {
       if (name !== ORIGIN_HEADER) headers.add(name, value && isUtf8(value) ? value.toString() : value)
     }
-    for (let left = this.#reader.varint(); left > 0; left--) add(String(this.#field()), this.#field())
+    const count = Math.min(this.#reader.varint(), CONVERTED_HEADERS_MAX)
+    for (let left = count; left > 0; left--) add(String(this.#field()), this.#field())
     if (key) add(KEY_HEADER, key)
     return headers.all
   }

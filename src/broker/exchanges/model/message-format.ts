@@ -4,6 +4,9 @@ import type { Table } from './table.ts'
 /** The format of the messages that the broker itself creates: that of AMQP 0-9-1. */
 export const DEFAULT_FORMAT = 1
 
+/** Further headers of an MQTT message or a record are not converted. More would not fit into a head of AMQP either. */
+export const CONVERTED_HEADERS_MAX = 10_000
+
 /** The properties of a message, independent of their encoding. */
 export interface MessageProperties {
   contentType?: string

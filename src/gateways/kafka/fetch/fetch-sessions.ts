@@ -47,10 +47,10 @@ export class FetchSessions {
   #bytes = 0
   #lastId = 0
 
-  constructor(host: Pick<Host, 'clock' | 'memoryBytes'>, watches: QueueWatches) {
+  constructor(host: Pick<Host, 'clock' | 'memoryBytes' | 'processBytes'>, watches: QueueWatches) {
     this.#host = host
     this.#watches = watches
-    this.#bytesMax = Math.min(host.memoryBytes * MEMORY_SHARE, BYTES_MAX)
+    this.#bytesMax = Math.min((host.processBytes ?? host.memoryBytes) * MEMORY_SHARE, BYTES_MAX)
   }
 
   /** @returns the session of a fetch; undefined for a full fetch without one; or the code of an empty response */

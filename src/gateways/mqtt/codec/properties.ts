@@ -1,6 +1,7 @@
 // MQTT 5.0 §2.2.2. The head of a stored message has those properties that subscribers get unchanged.
 //
 //     properties   length:varint  (id:byte  value)*
+import { CONVERTED_HEADERS_MAX } from '../../../broker/exchanges/model/message-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { type FieldReader, NO_BYTES, prefixed, uint16, varint } from './fields.ts'
 import { malformed, violation } from './mqtt-error.ts'
@@ -89,6 +90,7 @@ export function propertiesIn(
 }
 
 /**
+ * User properties beyond `CONVERTED_HEADERS_MAX` are only checked.
  * @param bytes their length, which the caller has read
  * @param message gets the forwarded ones as its head, which must be empty. User properties are then only checked
  * @throws MqttError
@@ -106,7 +108,7 @@ export function readProperties(
     const { at } = reader
     const property = propertyAt(reader, place)
     if (property.type !== 'pairs') found[property.name] = readValue(reader, property, found[property.name])
-    else if (message) {
+    else if (message || found.user?.length === CONVERTED_HEADERS_MAX) {
       reader.skipText()
       reader.skipText()
     } else {
