@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import type { HeapBudget } from '../../base/heap-budget.ts'
-import { beginCollection, followLiveHeap } from '../../base/host/real/garbage.ts'
+import { beginCollection, collectBuffersEarly, followLiveHeap } from '../../base/host/real/garbage.ts'
 import type { Logger } from '../../base/host.ts'
 import { HEAP_PART } from '../../transport/memory-budget.ts'
 import { ownArguments } from '../own-command.ts'
@@ -34,6 +34,7 @@ export function watchHeap(watched: Watched): void {
   // V8 lets garbage grow to three times the live objects if its heap is large
   if (isLimitSet && processBytes < 2 * heapBytesMax)
     process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=30')
+  collectBuffersEarly(processBytes)
   setInterval(() => {
     const { limitBytes, percent } = budget()
     if (percent > 50 && budget().usage().other > limitBytes / 20) beginCollection()

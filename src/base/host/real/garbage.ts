@@ -55,6 +55,22 @@ export function trimMemorySoon(droppedBytes = 0): void {
   if (hasGrown) collectGarbageSoon()
 }
 
+const BUFFER_CHECK_MS = 50
+
+/** V8 lets 64 MiB of unused buffers pile up. In a small process that nears its limit, a sixteenth is enough. */
+export function collectBuffersEarly(processBytes: number): void {
+  if (processBytes / 16 >= GROWTH_BYTES) return
+  const { getHeapStatistics } = process.getBuiltinModule('node:v8')
+  let leastBytes = Number.POSITIVE_INFINITY
+  setInterval(() => {
+    const bytes = getHeapStatistics().external_memory
+    leastBytes = Math.min(leastBytes, bytes)
+    if (bytes - leastBytes < processBytes / 16 || process.memoryUsage.rss() < processBytes * 0.7) return
+    leastBytes = bytes + PRESSURE_BYTES
+    beginCollection()
+  }, BUFFER_CHECK_MS).unref()
+}
+
 let collections: FinalizationRegistry<undefined> | undefined
 
 /** Calls back after each full garbage collection, with the size of the objects that have survived it. */

@@ -7,7 +7,7 @@ export const RUN_BYTES_MAX = 16
 
 const NONE: Buffer = Buffer.alloc(0)
 
-/** A larger buffer is not kept for the next use. */
+/** A larger buffer is used again only until a garbage collection takes it. */
 const KEPT_BYTES_MAX = 256 * 1024
 
 /** @returns the end of the number */
@@ -35,9 +35,13 @@ export function putRun(target: Uint8Array, at: number, distance: number, count: 
 export class Packer {
   buffer = NONE
   end = 0
+  #large: WeakRef<Buffer> | undefined
 
   clear(): this {
-    if (this.buffer.length > KEPT_BYTES_MAX) this.buffer = NONE
+    if (this.buffer.length > KEPT_BYTES_MAX) {
+      this.#large = new WeakRef(this.buffer)
+      this.buffer = NONE
+    }
     this.end = 0
     return this
   }
@@ -93,7 +97,9 @@ export class Packer {
   #room(bytes: number): Buffer {
     const { buffer, end } = this
     if (end + bytes <= buffer.length) return buffer
-    this.buffer = Buffer.allocUnsafeSlow(2 * end + bytes + 4096)
+    const large = end + bytes > KEPT_BYTES_MAX ? this.#large?.deref() : undefined
+    this.buffer =
+      large && large.length >= end + bytes ? large : Buffer.allocUnsafeSlow(2 * end + bytes + 4096)
     buffer.copy(this.buffer, 0, 0, end)
     return this.buffer
   }
