@@ -612,7 +612,7 @@ export const settings = {
   connectionMemoryBytes: integer(
     128 * MIB,
     { min: 64 * MIB, max: 64 * GIB, unit: 'bytes' },
-    'memory of all connections together for unfinished requests and unread responses. They get at most a quarter of memoryBytesMax',
+    'memory of all connections together for unfinished requests and unread responses. They get at most an eighth of memoryBytesMax, or 48 MiB',
   ),
   ...alertSettings,
   ...trendSettings,
