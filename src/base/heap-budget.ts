@@ -134,6 +134,14 @@ export class HeapBudget {
     if (!this.admits(kind, bytes, requester)) throw outOfMemory(kind)
   }
 
+  /** Asks for the sum of several later calls of `admit`, and counts nothing. @throws MqError outOfMemory */
+  foresee(kind: MemoryKind, bytes: number, requester: Requester = {}): void {
+    const addedBytes = this.#added.get(requester.user) ?? 0
+    // the reserve of the kind grows with it
+    this.admit(kind, bytes * (1 + RESERVE_PART), requester)
+    if (this.#added.has(requester.user)) this.#added.set(requester.user, addedBytes)
+  }
+
   /** Counts traffic that was added, or with a negative number, has ended. */
   count(kind: MemoryKind, bytes: number): void {
     this.#traffic[kind] += bytes

@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { runToEnd } from '#ternmq/base/steps.ts'
+import { topicChange } from '#ternmq/broker/admin/definitions.ts'
 import { topicOf } from '#ternmq/gateways/kafka/kafka-topic.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
 import { OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
@@ -119,7 +121,8 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     for (const [topic, name, value] of kept) {
       await ok(`topic create ${topic} --broker a --queues 1`)
       await ok(`message send ${topic} text`)
-      await cluster.broker('a').definitions.changeTopic(topic, () => ({ configs: new Map([[name, value]]) }))
+      const change = topicChange(topic, () => ({ configs: new Map([[name, value]]) }))
+      await runToEnd(cluster.broker('a').definitions.puttingTopics([change], 'cluster'))
       cluster.broker('a').offsets.of('billing', topic).commit(0, 1)
     }
     await refused('cluster drain-group a', /older ones: state\./)

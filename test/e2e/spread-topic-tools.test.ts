@@ -1,6 +1,7 @@
 // These tools read the partitions with TERN_GET_PARTITIONS.
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { runToEnd } from '#ternmq/base/steps.ts'
 import { topicOf } from '#ternmq/gateways/kafka/kafka-topic.ts'
 import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
@@ -35,7 +36,9 @@ describe('the tools', () => {
     const source = await started(t, 'ab')
     const next = { config: topicConfig('T'), configs: new Map([['retention.bytes', '-1']]) }
     const layout = { count: 3, groups: [], assigned: [...'aba'], hasWholeBatches: false }
-    await source.broker('a').definitions.putTopic('T', () => next, layout)
+    await runToEnd(
+      source.broker('a').definitions.puttingTopics([{ name: 'T', next: () => next, layout }], 'broker'),
+    )
     await eventually(() => run(source, 'message send T x --broker a --queue 1'))
     for (const body of 'yz')
       await eventually(() => run(source, `message send T ${body} --keys k --broker b --queue 0`))

@@ -81,32 +81,25 @@ export class Definitions {
     return common.length > 0 ? shared?.topics.put(common.map(admitted), scope, untilMs) : undefined
   }
 
-  /** Sets the settings of a topic, and this group's queues or those of a layout. */
-  putTopic(name: string, next: TopicEdit['next'], layout?: Layout, untilMs?: number): Changing {
-    return runToEnd(this.puttingTopics([{ name, next, layout }], 'broker', untilMs))
-  }
-
-  /** Changes a topic at the groups that have it. @throws MqError topicNotExist */
-  changeTopic(
-    name: string,
-    change: (present: NextTopic) => Partial<NextTopic>,
-    layout?: Layout,
-    untilMs?: number,
-  ): Changing {
-    const next: TopicEdit['next'] = ({ config, configs }) => {
-      if (!config) throw new MqError('topicNotExist', `topic ${name} does not exist`)
-      return { config, configs, ...change({ config, configs }) }
-    }
-    return runToEnd(this.puttingTopics([{ name, next, layout }], 'cluster', untilMs))
-  }
-
   /** See `Deletions.deleteTopicSafely`. */
-  deleteTopic(name: string, scope?: ChangeScope, untilMs?: number): Changing {
+  deleteTopic(name: string, scope?: ChangeScope): Changing {
     const { held } = this.#broker.catalogue
-    if (held) return held.then(() => this.deleteTopic(name, scope, untilMs))
+    if (held) return held.then(() => this.deleteTopic(name, scope))
     const { shared } = this
-    if (shared?.view.covers(name)) return shared.topics.delete(name, scope, untilMs)
+    if (shared?.view.covers(name)) return shared.topics.delete([name], scope)
     return this.#broker.deletions.deleteTopicSafely(name)?.then(() => undefined)
+  }
+
+  /** Deletes topics at all groups. They must fit into one change of the catalogue, and a refusal deletes none. */
+  async deleteTopics(names: readonly string[], untilMs: number): Promise<void> {
+    const { catalogue, deletions } = this.#broker
+    while (catalogue.held) await catalogue.held
+    const { shared } = this
+    const isShared = (name: string): boolean => shared?.view.covers(name) === true
+    const own = names.filter((name) => !isShared(name))
+    for (const name of own) deletions.checkTopic(name)
+    if (own.length < names.length) await shared?.topics.delete(names.filter(isShared), 'cluster', untilMs)
+    await deletions.deleteTopics(own)
   }
 
   /**
@@ -181,10 +174,24 @@ function admitting(memory: HeapBudget): (edit: TopicEdit) => TopicEdit {
       if (bytes <= 0) return next
       sum += bytes - (added.get(edit.name) ?? 0)
       added.set(edit.name, bytes)
-      memory.admit('topics', sum)
+      if (sum > bytes) memory.foresee('topics', sum)
+      memory.admit('topics', bytes)
       return next
     },
   })
+}
+
+/** The edit of an existing topic. It throws MqError topicNotExist. */
+export function topicChange(
+  name: string,
+  change: (present: NextTopic) => Partial<NextTopic>,
+  layout?: Layout,
+): TopicEdit {
+  const next: TopicEdit['next'] = ({ config, configs }) => {
+    if (!config) throw new MqError('topicNotExist', `topic ${name} does not exist`)
+    return { config, configs, ...change({ config, configs }) }
+  }
+  return { name, next, layout }
 }
 
 function* splitting<Edit extends { readonly name: string }>(

@@ -1,3 +1,4 @@
+import { WorkSlices } from '../../base/work-slices.ts'
 import {
   checkGroup,
   isHostTopic,
@@ -15,11 +16,15 @@ import type { AnnouncedDeletions } from '../metadata/announced-deletions.ts'
 import { isMarkName, markNameOf, popMarkNameOf } from '../metadata/deletion-marks.ts'
 import type { DeletionListener, StoredTable } from '../metadata/metadata.ts'
 import type { Replication } from '../replication/replication.ts'
+import { shuttingDown } from '../shutting-down.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
 import { DeletionPlan, mayHaveRetries, type PlanParts } from './deletion-plan.ts'
 
 /** Tools delete the route after the topic. A topic that stays is registered again after this time. */
 const ROUTE_AFTER_MS = 5000
+
+/** A deletion of several topics ends its turn at so many topics and queues with files. It syncs once for them. */
+const FOLDERS_PER_TURN = 50
 
 /** The parts of a broker that are used here. */
 interface Broker extends PlanParts {
@@ -76,8 +81,7 @@ export class Deletions implements BrokerFeature {
     if (isStillWanted && isRetryTopic(topic)) plan.topics.push(topic)
     else plan.addTopic(topic)
     const known = topics.get(topic)
-    topics.checkDeletion(topic)
-    topics.checkUnlocked(topic)
+    this.checkTopic(topic)
     if (!(known || plan.marked.length > 0 || store.queues.has(topic))) {
       this.#carryOut(plan)
       return undefined
@@ -85,6 +89,52 @@ export class Deletions implements BrokerFeature {
     if (isStillWanted) return this.#announce(plan, isStillWanted, store.log.end)
     // another request can delete the topic first, and a third one create it again
     return this.#announce(plan, () => !known || (topics.get(topic) ?? known) === known)
+  }
+
+  /** @throws MqError invalidParameter unless an admin may delete the topic */
+  checkTopic(topic: string): void {
+    this.#broker.topics.checkDeletion(topic)
+    this.#broker.topics.checkUnlocked(topic)
+  }
+
+  /** Must follow a pause. @throws MqError busy if the broker has stopped or lost its leadership */
+  checkOpen(): void {
+    if (!this.#broker.store.isOpen) throw shuttingDown()
+  }
+
+  /** Like `deleteTopicSafely` for each name, in slices. Each name is read in the turn that begins its deletion. */
+  async deleteTopics(names: Iterable<string>): Promise<void> {
+    const { host, store, topics } = this.#broker
+    const slices = new WorkSlices(host.clock)
+    const part: string[] = []
+    let folderCount = 0
+    for (const name of names) {
+      this.checkTopic(name)
+      part.push(name)
+      folderCount += 1 + (store.queues.has(name) ? (topics.get(name)?.config.readQueueNums ?? 1) : 0)
+      if (folderCount < FOLDERS_PER_TURN) continue
+      folderCount = 0
+      await this.#deleteTogether(part.splice(0))
+      await slices.pause()
+      this.checkOpen()
+    }
+    await this.#deleteTogether(part)
+  }
+
+  async #deleteTogether(names: readonly string[]): Promise<void> {
+    if (names.length === 0) return
+    const { topics } = this.#broker
+    const plan = new DeletionPlan(this.#broker)
+    for (const name of names) plan.addTopic(name)
+    const known = names.map((name) => topics.get(name))
+    const isKnown = (name: string, index: number): boolean => topics.get(name) === known[index]
+    let isChanged = false
+    await this.#announce(plan, () => {
+      isChanged = !names.every(isKnown)
+      return !isChanged
+    })
+    // another request has deleted one of them first, and a third one can have created it again
+    if (isChanged) await this.#deleteTogether(names.filter(isKnown))
   }
 
   /** Like `deleteTopicSafely`, for the topic of a stream or an exchange, which may be a system topic. */
@@ -103,20 +153,32 @@ export class Deletions implements BrokerFeature {
     isOffsetsToo: boolean,
     { keepsRetries = false } = {},
   ): Promise<unknown> | undefined {
+    return this.deleteGroups([group], isOffsetsToo, isOffsetsToo && !keepsRetries)
+  }
+
+  /** Like `deleteGroup` for each, in one turn and with the syncs of one. A refusal deletes none. */
+  deleteGroups(
+    names: readonly string[],
+    isOffsetsToo = true,
+    dropsRetries = true,
+  ): Promise<unknown> | undefined {
     const { claims, groups, offsets, pops } = this.#broker
-    claims.refuseChange(group, 'delete')
-    groups.delete(group)
+    for (const group of names) claims.refuseChange(group, 'delete')
     const plan = new DeletionPlan(this.#broker)
-    const dropsRetries = isOffsetsToo && !keepsRetries
-    if (dropsRetries) plan.addGroup(group)
-    const isUnmarked = (name: string): boolean =>
-      !plan.marked.some(({ topic }) => topic === poppedTopicOf(group, name))
-    if (isOffsetsToo) this.endPopRecords(group, offsets.topicsOf(group).filter(isUnmarked))
+    for (const group of names) {
+      groups.delete(group)
+      const markedFrom = plan.marked.length
+      if (dropsRetries) plan.addGroup(group)
+      const isUnmarked = (name: string): boolean =>
+        !plan.marked.slice(markedFrom).some(({ topic }) => topic === poppedTopicOf(group, name))
+      if (isOffsetsToo) this.endPopRecords(group, offsets.topicsOf(group).filter(isUnmarked))
+    }
     // before the offsets go: only they show from which topics the group has popped
     const announced = plan.marked.length > 0 ? this.#announce(plan) : undefined
     if (announced) for (const owner of plan.marked) pops.retries.drop(owner)
-    const finished = dropsRetries ? [] : this.abandoned.finishedBy(group)
-    for (const listener of this.#listeners) listener.groupDeleted?.(group, isOffsetsToo)
+    const finished = dropsRetries ? [] : names.flatMap((group) => this.abandoned.finishedBy(group))
+    for (const listener of this.#listeners)
+      for (const group of names) listener.groupDeleted?.(group, isOffsetsToo)
     const pending = finished.flatMap((name) => this.abandoned.delete(name) ?? [])
     return pending.length > 0 ? Promise.all(pending) : announced
   }
@@ -193,7 +255,7 @@ export class Deletions implements BrokerFeature {
 
   #carryOut(plan: DeletionPlan, shared = plan.shared): void {
     this.#mark(plan.marked)
-    this.#remove([...plan.topics, ...shared])
+    this.#remove([...new Set([...plan.topics, ...shared])])
     for (const name of plan.kept) this.#keep(name)
   }
 

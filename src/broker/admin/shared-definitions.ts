@@ -58,7 +58,8 @@ export interface SharedDefinitions {
   }
   readonly topics: {
     put(edits: readonly TopicEdit[], scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups>
-    delete(name: string, scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups>
+    /** Makes one change. */
+    delete(names: readonly string[], scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups>
   }
   readonly pins: {
     of(name: string): Pin | undefined

@@ -82,6 +82,7 @@ export class Applier {
     const { catalogue, scope } = this.#broker
     const failed: Entry[] = []
     const used = new Set<Section<unknown> | undefined>()
+    if (entries.length > 1) await this.#applyTogether(entries)
     for (const entry of entries) {
       if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
       if (scope.isClosed) return failed
@@ -98,6 +99,17 @@ export class Applier {
     }
     await Promise.all([...used].map((section) => section?.sync?.()))
     return failed
+  }
+
+  /** After an error, `apply` finds the entry that has caused it. */
+  async #applyTogether(entries: readonly Entry[]): Promise<void> {
+    for (const [name, section] of this.#broker.catalogue.sections) {
+      const keys = section.applyTogether ? entries.flatMap(({ key, kind }) => (kind === name ? key : [])) : []
+      if (keys.length > 1 && !this.#broker.scope.isClosed)
+        await section
+          .applyTogether?.(keys)
+          .catch((error) => this.#report(`could not apply ${name}: ${messageOf(error)}`))
+    }
   }
 
   #report(problem: string): void {

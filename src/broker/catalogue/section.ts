@@ -15,6 +15,8 @@ export interface Section<Value> extends AdoptionRules<Value> {
    * @param value undefined after a recorded deletion. There is no call for a key that the catalogue lacks
    */
   apply(key: string, value: Value | undefined): Promise<void> | void
+  /** Does the work of several keys at less cost, before the other entries of their page. `apply` follows for each. */
+  applyTogether?(keys: readonly string[]): Promise<void>
   /** Makes what `apply` has changed outside the metadata journal durable. Called after each run of `apply`. */
   sync?(): Promise<void> | void
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../base/steps.ts'
+import { topicChange } from '../../broker/admin/definitions.ts'
 import { GroupAdmin } from '../../broker/admin/group-admin.ts'
 import { TopicAdmin, type TopicChange } from '../../broker/admin/topic-admin.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -208,7 +209,14 @@ describe('topics in a catalogue', () => {
     const { catalogue, policies, topics } = stage.at('b')
     assert.equal(policies.of('T').retentionMs, 7_200_000)
     await stage.run(
-      stage.at('a').definitions.changeTopic('T', () => ({ configs: new Map([['retention.ms', '5000']]) })),
+      runToEnd(
+        stage
+          .at('a')
+          .definitions.puttingTopics(
+            [topicChange('T', () => ({ configs: new Map([['retention.ms', '5000']]) }))],
+            'cluster',
+          ),
+      ),
     )
     const { revision } = catalogue.position
     await each({})

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { ChangedGroups, NextTopic, TopicEdit } from '../../broker/admin/shared-definitions.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
@@ -63,10 +64,14 @@ export class TopicChanges {
   }
 
   /** Without a scope, groups that are down lose the topic only if the tool then deletes it at a NameServer. */
-  async delete(name: string, scope: ChangeScope | undefined, untilMs?: number): Promise<ChangedGroups> {
-    const { catalogue, definitions, deletions, topics } = this.#broker
+  async delete(
+    names: readonly string[],
+    scope: ChangeScope | undefined,
+    untilMs?: number,
+  ): Promise<ChangedGroups> {
+    const { catalogue, definitions, deletions, host, topics } = this.#broker
     const own = catalogue.group
-    const edit = (draft: Draft): string[] => {
+    const edit = (draft: Draft, name: string): string[] => {
       const entry = this.#entryIn(draft, name)
       // RocketMQ's tools delete a whole topic at one broker after the other
       if (entry && scope === 'broker') {
@@ -80,11 +85,17 @@ export class TopicChanges {
       removeShares(draft, name, groups)
       return groups
     }
-    const groups = await catalogue.change(edit, { reach: 'live', untilMs })
-    // offsets and timers can exist without their topic
-    if (!topics.get(name)) await deletions.deleteTopicSafely(name, () => !topics.get(name))
-    if (!isClusterWide(scope)) await this.#followRest(name, scope)
-    return groups
+    const editAll = (draft: Draft): string[] => names.flatMap((name) => edit(draft, name))
+    const groups = await catalogue.change(editAll, { reach: 'live', untilMs })
+    const slices = new WorkSlices(host.clock)
+    for (const name of names) {
+      if (name !== names[0] && slices.isDue(STEPS_PER_READING)) await slices.pause()
+      deletions.checkOpen()
+      // offsets and timers can exist without their topic
+      if (!topics.get(name)) await deletions.deleteTopicSafely(name, () => !topics.get(name))
+      if (!isClusterWide(scope)) await this.#followRest(name, scope)
+    }
+    return [...new Set(groups)]
   }
 
   async #followRest(name: string, scope: ChangeScope | undefined): Promise<void> {

@@ -53,15 +53,22 @@ export function topicSection(broker: Broker, view: TopicView): Section<TopicEntr
 /** Deletes the topics whose id has a tombstone for this group. */
 export function deletionSection({ catalogue, deletions, topics }: Broker): Section<object> {
   const { group } = catalogue
+  function* deletedBy(keys: readonly string[]): Generator<string> {
+    for (const key of keys) {
+      const topic = topics.get(key.slice(0, key.indexOf(' ')))
+      if (!topic || key !== shareKey(topic.name, idOf(topic), group)) continue
+      const isAdoptedAgain = idAt(group, catalogue.get(TOPICS, topic.name)) === idOf(topic)
+      if (!isAdoptedAgain) yield topic.name
+    }
+  }
   return {
     kind: DELETED_SHARES,
     keys: () => [],
     local: () => undefined,
+    applyTogether: (keys) => deletions.deleteTopics(deletedBy(keys)),
     apply(key) {
-      const topic = topics.get(key.slice(0, key.indexOf(' ')))
-      if (!topic || key !== shareKey(topic.name, idOf(topic), group)) return undefined
-      const isAdoptedAgain = idAt(group, catalogue.get(TOPICS, topic.name)) === idOf(topic)
-      return isAdoptedAgain ? undefined : deletions.deleteTopicSafely(topic.name)
+      const [name] = deletedBy([key])
+      return name === undefined ? undefined : deletions.deleteTopicSafely(name)
     },
   }
 }

@@ -541,7 +541,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'catalogue',
     seed: 3,
     file: 'cluster/topics/topic-sections.js',
-    find: 'deletions.deleteTopicSafely(topic.name)',
+    find: 'yield topic.name',
     replace: 'undefined',
   },
   {

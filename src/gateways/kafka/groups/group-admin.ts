@@ -20,7 +20,7 @@ import {
   struct,
   type ValueOf,
 } from '../codec/schema.ts'
-import { groupResultsOf } from '../item-results.ts'
+import { batched, groupResultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaGroupOf } from '../names.ts'
 import { ClassicGroup } from './classic-group.ts'
@@ -32,6 +32,9 @@ import { defineQuestion, NO_GROUP, NOTHING } from './owner-questions.ts'
 
 /** What Kafka's tools show as the assignment strategy of RocketMQ's consumers. */
 const ROCKETMQ = 'rocketmq'
+
+/** Each broker group deletes so many groups in one turn. */
+const DELETIONS_PER_BATCH = 50
 
 const describedMember = struct({
   memberId: string,
@@ -142,9 +145,12 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
       audit: (_, { results = [] }) =>
         results.map(({ errorCode, groupId = '' }) => ({ subjects: [groupSubject(groupId)], errorCode })),
       handle: async ({ groups }, call) => ({
-        results: await groupResultsOf(parts, groups, async (id) => ({
-          errorCode: await admin.delete(call, id),
-        })),
+        results: await groupResultsOf(
+          parts,
+          groups,
+          async (id) => ({ errorCode: await admin.delete(call, id) }),
+          DELETIONS_PER_BATCH,
+        ),
       }),
       refuse: ({ groups }, { errorCode }) => ({ results: groups.map((groupId) => ({ groupId, errorCode })) }),
     }),
@@ -172,6 +178,14 @@ const OF_ROCKETMQ: Summary = { state: 'Stable', protocolType: CONSUMER }
 class GroupAdmin {
   readonly #parts: GatewayParts
   readonly #coordinator: GroupCoordinator
+  readonly #deleteHere = batched((deletions: { readonly name: string; isInUse: boolean }[]) => {
+    // a member can have joined since the check
+    for (const each of deletions)
+      each.isInUse = !!this.#coordinator.groupOf(each.name) || this.#coordinator.hasRocketMqMembers(each.name)
+    return this.#parts.broker.deletions.deleteGroups(
+      deletions.flatMap(({ isInUse, name }) => (isInUse ? [] : name)),
+    )
+  })
 
   constructor(parts: GatewayParts, coordinator: GroupCoordinator) {
     this.#parts = parts
@@ -247,8 +261,12 @@ class GroupAdmin {
     state.slots.refuseUnlessServed(name)
     if (!all.some(({ exists, hasOffsets }) => exists || hasOffsets)) return ErrorCode.GROUP_ID_NOT_FOUND
     if (this.#coordinator.groupOf(name) || all.some(hasConsumers)) return ErrorCode.NON_EMPTY_GROUP
-    await broker.definitions.deleteGroup(name, true, 'broker')
-    if (all.length > 1 && this.#coordinator.groupOf(name)) return ErrorCode.NON_EMPTY_GROUP
+    const deletion = { name, isInUse: false }
+    if (broker.catalogue.held || broker.definitions.shared?.groups.has(name))
+      await broker.definitions.deleteGroup(name, true, 'broker')
+    else await this.#deleteHere(deletion)
+    if (deletion.isInUse || (all.length > 1 && this.#coordinator.groupOf(name)))
+      return ErrorCode.NON_EMPTY_GROUP
     await owners.askOthers(DELETE_GROUP, name, {})
     return ErrorCode.NONE
   }

@@ -1,4 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
+import { sideBySide } from '../../../base/side-by-side.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
@@ -38,6 +39,9 @@ import {
 /** Size of a response, and of an offset in it without its metadata. */
 const RESPONSE_BYTES_MAX = 32 * 1024 * 1024
 const OFFSET_BYTES = 32
+
+/** An owner is asked for so many groups at once. Their offsets must fit into `BATCH_BYTES_MAX`. */
+const GROUPS_PER_BATCH = 16
 
 const askedTopic = struct({ name: string, partitions: array(int32) })
 const fetchedOffset = struct({
@@ -93,10 +97,11 @@ export function offsetFetchHandler(parts: GatewayParts, coordinator: GroupCoordi
     handle: async (request, call) => {
       const reading = new OffsetReading(parts, coordinator, call, request.requireStable)
       if (call.version < 8) return reading.ofGroup(request)
-      const groups = []
-      for (const group of request.groups)
-        groups.push({ ...(await reading.ofGroup(group)), groupId: group.groupId })
-      return { groups }
+      const read = async (group: AskedGroup) => ({
+        ...(await reading.ofGroup(group)),
+        groupId: group.groupId,
+      })
+      return { groups: await sideBySide(request.groups, GROUPS_PER_BATCH, read) }
     },
     refuse: ({ groups, topics }, { errorCode }, { version }) => ({
       ...refused(topics, errorCode, version),

@@ -1,4 +1,5 @@
 import { checkCompactable } from '../../../broker/admin/compactable.ts'
+import { topicChange } from '../../../broker/admin/definitions.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
 import { type AuditItem, configText, groupSubject, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -22,7 +23,7 @@ import { resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import { ResourceType } from './describe-configs.ts'
-import { checkChangeable, requireRight, requireTopic } from './each-item.ts'
+import { checkChangeable, requireRight, requireTopic, topicPutter } from './each-item.ts'
 import {
   asInvalidConfig,
   checkedConfig,
@@ -130,8 +131,8 @@ async function alter<Config extends Change>(
   nextOf: (configs: readonly Config[], before: Configs) => Configs,
   nameOf?: (config: Config) => string,
 ): Promise<Response> {
-  const { definitions } = parts.broker
-  const errors = await resultsOf(parts, resources, async ({ configs, name, type }): Promise<undefined> => {
+  const put = topicPutter(parts, 'cluster')
+  const alterOne = async ({ configs, name, type }: (typeof resources)[number]): Promise<undefined> => {
     if (type === ResourceType.GROUP) {
       const next = (before: Configs): Configs => changedGroup(nameOf ? before : new Map(), configs)
       await changeGroupConfigs(parts, requireGroup(caller, name, ['Update']), next, validateOnly)
@@ -153,9 +154,9 @@ async function alter<Config extends Change>(
     }
     const named = nameOf && configs.map(nameOf)
     if (validateOnly) checked(ownConfigsOf(parts, topic))
-    else
-      await definitions.changeTopic(topic.name, (present) => ({ configs: checked(present.configs), named }))
-  })
+    else await put(topicChange(topic.name, (present) => ({ configs: checked(present.configs), named })))
+  }
+  const errors = await resultsOf(parts, resources, alterOne, { keyOf: ({ name }) => name })
   return { resources: resources.map(({ name, type }, index) => ({ name, type, ...errors[index] })) }
 }
 

@@ -1,4 +1,5 @@
 import { highestOf } from '../../../base/lists.ts'
+import { topicChange } from '../../../broker/admin/definitions.ts'
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../protocol/model/topic-config.ts'
 import { configText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -26,7 +27,14 @@ import { storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
 import { topicIdOf } from '../topic-ids.ts'
-import { checkChangeable, deadlineOf, requireRight, requireTopic } from './each-item.ts'
+import {
+  checkChangeable,
+  deadlineOf,
+  type PutTopic,
+  requireRight,
+  requireTopic,
+  topicPutter,
+} from './each-item.ts'
 import { assignedGroups, copiesOf, groupsWithCopies } from './layouts.ts'
 import { allConfigsOf, checkedConfigs, checkFulfilled } from './topic-configs.ts'
 
@@ -103,6 +111,8 @@ export const CreatePartitions = defineApi({
 type Wanted = RequestOf<typeof CreateTopics>['topics'][number]
 type Created = Draft<ResponseOf<typeof CreateTopics>['topics'][number]>
 
+const BY_NAME = { keyOf: ({ name }: { readonly name: string }) => name }
+
 export function createTopicsHandler(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: CreateTopics,
@@ -118,19 +128,24 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
         ],
       })),
     handle: async ({ topics: all, timeoutMs, validateOnly }, call) => {
-      const untilMs = deadlineOf(parts, timeoutMs)
+      const put = topicPutter(parts, 'broker', deadlineOf(parts, timeoutMs))
       const { repeated, topics } = distinct(all)
       await parts.cluster.lookUp?.(storedTopicsOf(topics.map(({ name }) => name)))
-      const results = await resultsOf(parts, topics, async (wanted) => {
-        if (repeated.has(wanted.name))
-          throw new Refusal(ErrorCode.INVALID_REQUEST, 'the request names this topic more than once')
-        return encode(
-          CreateTopics,
-          call.version,
-          createdTopic,
-          await create(parts, wanted, { untilMs, validateOnly }, call),
-        )
-      })
+      const results = await resultsOf(
+        parts,
+        topics,
+        async (wanted) => {
+          if (repeated.has(wanted.name))
+            throw new Refusal(ErrorCode.INVALID_REQUEST, 'the request names this topic more than once')
+          return encode(
+            CreateTopics,
+            call.version,
+            createdTopic,
+            await create(parts, wanted, validateOnly ? undefined : put, call),
+          )
+        },
+        BY_NAME,
+      )
       return { topics: topics.map(({ name }, index) => ({ name, ...results[index] })) }
     },
     refuse: ({ topics }, error) => ({ topics: topics.map(({ name }) => ({ name, ...error })) }),
@@ -149,7 +164,7 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
         details: [`partitions=${count}`],
       })),
     handle: async ({ topics, timeoutMs, validateOnly }, call) => {
-      const untilMs = deadlineOf(parts, timeoutMs)
+      const put = topicPutter(parts, 'cluster', deadlineOf(parts, timeoutMs))
       await parts.cluster.lookUp?.([])
       const errors = await resultsOf(
         parts,
@@ -168,16 +183,18 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
             hasWholeBatches: parts.state.topicForms.isMarked(topic.name),
           }
           if (validateOnly) return
-          await parts.broker.definitions.changeTopic(
-            topic.name,
-            ({ config }) => {
-              checkGrowth(name, topicOf(parts.broker, topic.name)?.count ?? 0, count)
-              return { config: { ...config, readQueueNums: count, writeQueueNums: count } }
-            },
-            layout,
-            untilMs,
+          await put(
+            topicChange(
+              topic.name,
+              ({ config }) => {
+                checkGrowth(name, topicOf(parts.broker, topic.name)?.count ?? 0, count)
+                return { config: { ...config, readQueueNums: count, writeQueueNums: count } }
+              },
+              layout,
+            ),
           )
         },
+        BY_NAME,
       )
       return { topics: topics.map(({ name }, index) => ({ name, ...errors[index] })) }
     },
@@ -195,10 +212,11 @@ function distinct(all: readonly Wanted[]): { topics: Wanted[]; repeated: Set<str
   return { topics: [...byName.values()], repeated }
 }
 
+/** @param put undefined if the request only validates */
 async function create(
   parts: GatewayParts,
   wanted: Wanted,
-  { untilMs, validateOnly }: { readonly untilMs: number; readonly validateOnly: boolean },
+  put: PutTopic | undefined,
   caller: KafkaCaller,
 ): Promise<Created> {
   const { broker, settings, state } = parts
@@ -220,18 +238,17 @@ async function create(
   const own = checkedConfigs(wanted.configs)
   checkFulfilled(parts, own)
   const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(parts, own) }
-  if (validateOnly) return created
+  if (!put) return created
   const config = topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount })
   const hasWholeBatches = state.topicForms.isWholeAtFirst(own, settings)
-  await broker.definitions.putTopic(
-    stored,
-    (present) => {
+  await put({
+    name: stored,
+    next: (present) => {
       if (present.config) throw alreadyExists(name)
       return { config, configs: own }
     },
-    { count: partitionCount, groups, assigned, hasWholeBatches },
-    untilMs,
-  )
+    layout: { count: partitionCount, groups, assigned, hasWholeBatches },
+  })
   state.topicCreated(stored, settings)
   return { ...created, topicId: topicIdOf(parts, requireTopic(parts, name)) }
 }

@@ -3,7 +3,7 @@ import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, int16, int32, nullable, since, string, struct, until, uuid } from '../codec/schema.ts'
-import { resultsOf } from '../item-results.ts'
+import { batched, resultsOf } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
@@ -64,13 +64,16 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
       const untilMs = deadlineOf(parts, request.timeoutMs)
       const references = referencesOf(request)
       if (references.some((each) => nameIn(each) === undefined)) await indexingIds(parts)
-      const results = await resultsOf(parts, references, async (reference): Promise<TopicReference> => {
+      const remove = batched((names: string[]) => broker.definitions.deleteTopics(names, untilMs))
+      const deleteOne = async (reference: TopicReference): Promise<TopicReference> => {
         const name = deletableNameOf(parts, reference, call)
         const topic = requireTopic(parts, name)
         checkChangeable(parts, topic.name)
-        await broker.definitions.deleteTopic(topic.name, 'cluster', untilMs)
+        await remove(topic.name)
         return { name, topicId: topicIdOf(parts, topic) }
-      })
+      }
+      const keyOf = (each: TopicReference): unknown => nameIn(each) ?? nameWithId(parts, each.topicId)
+      const results = await resultsOf(parts, references, deleteOne, { keyOf })
       return { topics: references.map((reference, index) => ({ ...reference, ...results[index] })) }
     },
     refuse: (request, error) => ({

@@ -1,6 +1,10 @@
 import type { Action } from '../../../auth/policy.ts'
+import { runToEnd } from '../../../base/steps.ts'
+import type { TopicEdit } from '../../../broker/admin/shared-definitions.ts'
+import type { ChangeScope } from '../../../protocol/model/change-scope.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import { batched } from '../item-results.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { findTopic, isTopic } from '../partitions.ts'
@@ -12,6 +16,19 @@ const TIMEOUT_MS_MAX = 60_000
 /** The `untilMs` of `Catalogue.change` for all items of a request. */
 export function deadlineOf({ broker }: GatewayParts, timeoutMs: number): number {
   return broker.host.clock.monoMs() + Math.min(timeoutMs, TIMEOUT_MS_MAX)
+}
+
+export type PutTopic = (edit: TopicEdit) => Promise<unknown> | undefined
+
+/** Changes the topics of one request. Those of a catalogue share their changes. */
+export function topicPutter(
+  { broker: { definitions } }: GatewayParts,
+  scope: ChangeScope,
+  untilMs?: number,
+): PutTopic {
+  const put = (edits: TopicEdit[]) => runToEnd(definitions.puttingTopics(edits, scope, untilMs))
+  const putShared = batched(put)
+  return (edit) => (definitions.shared?.view.covers(edit.name) ? putShared(edit) : put([edit]))
 }
 
 /** @throws Refusal unless the user may do one of these with a topic */
