@@ -49,7 +49,8 @@ export class SmallBroker {
     const server = await BrokerProcess.create(t, {
       ...options,
       dir: join(dir, 'store'),
-      settings: { ...portSettings(options.ports), ...options.settings },
+      // otherwise the first imported user would lock out the quiet MQTT client
+      settings: { ...portSettings(options.ports), mqttAllowAnonymous: 'true', ...options.settings },
       prefix: smallMachine(join(dir, 'meminfo'), options.limitMiB),
       logPath: join(dir, 'broker.log'),
     })

@@ -1,4 +1,5 @@
 import { MqError } from '../base/errors.ts'
+import { WeighedMap } from '../base/weighed-map.ts'
 import { type FastJsonObject, readFastJson } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
@@ -16,6 +17,9 @@ import { type ResourcePattern, resourcePatternText } from './resource.ts'
 
 /** Limits what requests can add (R20). */
 const ENTRIES_MAX = 1000
+
+/** An estimate for the memory budget. */
+const ENTRY_BYTES = 768
 
 /** Prefix of subjects. RocketMQ has no other type. */
 const USER_PREFIX = 'User:'
@@ -48,7 +52,13 @@ export class AclTable {
   readonly journalKind = 'a'
   readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
-  readonly #acls = new Map<string, Policies>()
+  readonly #acls = new WeighedMap<string, Policies>(
+    (policies) => ENTRY_BYTES * [...policies.values()].flat().length,
+  )
+
+  get memoryBytes(): number {
+    return this.#acls.bytes
+  }
 
   get(username: string): Policies | undefined {
     return this.#acls.get(username)

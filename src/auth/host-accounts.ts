@@ -104,7 +104,7 @@ export class HostAccounts implements Authority {
     const warnings: string[] = []
     if (this.isEnforced)
       warnings.push(
-        'only AMQP, STOMP, OpenWire and the management API require a login: all other ports accept any client. Set authenticationEnabled and authorizationEnabled',
+        'only AMQP, MQTT, STOMP, OpenWire and the management API require a login: all other ports accept any client. Set authenticationEnabled and authorizationEnabled',
       )
     const hash = this.principal(GUEST.name)?.hashes?.salted
     if (hash && !this.isGuestLocal && matchesHash(hash, GUEST.secret))

@@ -1,10 +1,11 @@
+import type { HeapBudget } from '../base/heap-budget.ts'
 import { USERS, type UserEntry } from '../protocol/catalogue/access-kinds.ts'
 import { AclTable } from './acl-table.ts'
 import { SharedSeal } from './shared-seal.ts'
 import { UNREADABLE } from './user.ts'
 import type { UserCopies } from './user-copies.ts'
 import { UserEntries, type UserTables } from './user-entries.ts'
-import { checkUserCount, UserTable } from './user-table.ts'
+import { USER_BYTES, UserTable } from './user-table.ts'
 
 /** A commit is prepared in one turn. */
 export const USERS_PER_COMMIT = 100
@@ -39,6 +40,8 @@ const NO_BOX = { newSecret: (): string => '', open: String, seal: String }
 export class UserDirectory {
   /** That of the broker. A NameServer without a broker has none. */
   catalogue: UserCatalogue | undefined
+  /** Asked for each new user, except those of the settings. Set with a broker. */
+  memory: HeapBudget | undefined
   /** The users of the settings that wait for the catalogue. Those of a start outside a catalogue have no edit. */
   readonly seeds: Map<string, UserEdit | undefined> = new Map()
   onSeed: (usernames: readonly string[]) => void = () => undefined
@@ -115,11 +118,14 @@ export class UserDirectory {
   }
 
   #draft(draft: UserDraft, usernames: readonly string[], edit: UserEdit): undefined {
-    let count = this.tables.users.size
+    let newCount = 0
     for (const name of usernames) {
       const before = draft.get(USERS, name)
       const after = this.edited(name, before, edit)
-      if (after && !before) checkUserCount(count++)
+      if (after && !before) {
+        this.tables.users.checkRoom(++newCount)
+        if (!this.seeds.has(name)) this.memory?.foresee('users', newCount * USER_BYTES)
+      }
       if (after) draft.set(USERS, name, after)
       else draft.delete(USERS, name)
     }

@@ -1,4 +1,5 @@
 import { MqError } from '../base/errors.ts'
+import { WeighedMap } from '../base/weighed-map.ts'
 import type { FastJson, FastJsonObject } from '../protocol/json/fastjson.ts'
 import { writeFastJson } from '../protocol/json/fastjson-writer.ts'
 import { type JsonBody, JsonFields } from '../protocol/json/json-fields.ts'
@@ -8,12 +9,17 @@ import { credentialsText, type PasswordHashes, parseCredentials } from './scram-
 import type { SecretBox } from './secret-box.ts'
 import { checkUsername, isHostUser, USER_STATUSES, USER_TYPES, type User, type UserChange } from './user.ts'
 
-/** Limits what requests can add (R20). */
-const USERS_MAX = 10_000
+/** The default of the setting `usersMax`. */
+export const USERS_MAX = 10_000
 
-/** @throws MqError busy if so many users leave no room for another one */
-export function checkUserCount(count: number): void {
-  if (count >= USERS_MAX) throw new MqError('busy', `there are already ${USERS_MAX} users`)
+/** Estimates for the memory budget: a user without its permissions in virtual hosts, and one of those. */
+export const USER_BYTES = 1536
+
+export function permissionBytesOf(permission: object): number {
+  return Object.values(permission).reduce(
+    (sum: number, text) => sum + (typeof text === 'string' ? 2 * text.length : 0),
+    256,
+  )
 }
 
 type Box = Pick<SecretBox, 'newSecret' | 'open' | 'seal'>
@@ -29,13 +35,28 @@ export class UserTable {
   readonly journalKind = 'u'
   readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
+  readonly countMax: number
   readonly #box: Box
-  readonly #users = new Map<string, User>()
+  readonly #users = new WeighedMap<string, User>(userBytesOf)
   /** Undefined after a change. */
   #hasHostUsers: boolean | undefined
 
-  constructor(box: Box) {
+  constructor(box: Box, countMax: number = USERS_MAX) {
     this.#box = box
+    this.countMax = countMax
+  }
+
+  get memoryBytes(): number {
+    return this.#users.bytes
+  }
+
+  /** @throws MqError invalidParameter unless there is room for so many new users */
+  checkRoom(newCount = 1): void {
+    if (newCount === 0 || this.size + newCount <= this.countMax) return
+    throw new MqError(
+      'invalidParameter',
+      `there would be ${this.size + newCount} users, but at most ${this.countMax} are allowed (setting usersMax)`,
+    )
   }
 
   get size(): number {
@@ -66,7 +87,7 @@ export class UserTable {
         'password can not be blank. To copy users from TernMQ, set superUsersReadSecrets=true on the source, and name them: copyUser -u',
       )
     if (this.#users.has(username)) throw new MqError('noPermission', 'the user is existed')
-    checkUserCount(this.size)
+    this.checkRoom()
     const { grants, userType = 'Normal', userStatus = 'enable' } = given
     this.#put({ username, ...secrets, ...(grants && { grants }), userType, userStatus })
   }
@@ -166,4 +187,9 @@ export class UserTable {
       userStatus: fields.word('userStatus', USER_STATUSES),
     }
   }
+}
+
+function userBytesOf({ grants }: User): number {
+  const permissions = grants ? [...grants.permissions, ...grants.topicPermissions] : []
+  return permissions.reduce((sum, each) => sum + permissionBytesOf(each), USER_BYTES)
 }

@@ -26,7 +26,7 @@ import type { SecuritySettings } from './security-settings.ts'
 import { UserSection } from './user-section.ts'
 import { UserStore, type UserStoreSettings } from './user-store.ts'
 
-interface AuthSettings extends SecuritySettings, UserStoreSettings {
+interface AuthSettings extends SecuritySettings, Omit<UserStoreSettings, 'usersMax'> {
   readonly storePathRootDir: string
 }
 
@@ -126,6 +126,10 @@ export class Auth {
 
   /** Changes of users go through the catalogue of this broker from now on. */
   opened(broker: Broker): void {
+    const { acls, users } = this.#store
+    // all brokers of a process have the same budget
+    if (!this.#broker) broker.memory.track({ users: () => users.memoryBytes + acls.memoryBytes })
+    this.directory.memory = broker.memory
     this.#broker = broker
     this.view = new UserSection(broker, this.directory, this.copies).view
     const { passwords } = broker.devices

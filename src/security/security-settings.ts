@@ -1,6 +1,17 @@
 import { isAddressRange } from '../auth/address-range.ts'
+import { USERS_MAX } from '../auth/user-table.ts'
 import { MqError } from '../base/errors.ts'
-import { flag, keyPassword, path, type Setting, secret, text, type ValuesOf, word } from '../base/setting.ts'
+import {
+  flag,
+  integer,
+  keyPassword,
+  path,
+  type Setting,
+  secret,
+  text,
+  type ValuesOf,
+  word,
+} from '../base/setting.ts'
 
 /** The settings of docs/operations/security.md. */
 export const securitySettings = {
@@ -13,6 +24,11 @@ export const securitySettings = {
   ),
   innerClientAuthenticationCredentials: secret(
     'super user with which the broker signs its requests to NameServers and other brokers, such as its master, {"accessKey":"…","secretKey":"…"}',
+  ),
+  usersMax: integer(
+    USERS_MAX,
+    { min: 1, max: 1_000_000 },
+    'number of users from which new ones are refused. Stored users always load. The devices of MQTT do not count',
   ),
   superUsersReadSecrets: flag(
     false,

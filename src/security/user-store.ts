@@ -14,6 +14,7 @@ export interface UserStoreSettings {
   readonly flushDiskType: 'ASYNC_FLUSH' | 'SYNC_FLUSH'
   /** Encrypts the users that replicas copy. */
   readonly haSecret: string
+  readonly usersMax?: number
 }
 
 interface Parts {
@@ -40,11 +41,14 @@ export class UserStore {
     const { clock, disk, random } = parts.host
     const { authenticationEnabled, haSecret: secret } = parts.config
     this.#parts = parts
-    this.users = new UserTable({
-      newSecret: () => this.#open().newSecret(),
-      seal: (text) => this.#open().seal(text),
-      open: (sealed) => this.#open().open(sealed),
-    })
+    this.users = new UserTable(
+      {
+        newSecret: () => this.#open().newSecret(),
+        seal: (text) => this.#open().seal(text),
+        open: (sealed) => this.#open().open(sealed),
+      },
+      parts.config.usersMax,
+    )
     const { acls, users } = this
     if (secret !== '' || !authenticationEnabled)
       this.copies = new UserCopies({ users, acls, secret, clock, random, isPartial: !authenticationEnabled })

@@ -37,6 +37,7 @@ export const DEFINITION_LOADS: Loads = {
 
   async users(run) {
     await run.once('a file with 10,500 users', () => define(run, { users: times(10_500, userOf) }))
+    await run.once('a file with 5,000 users', () => define(run, { users: times(5000, userOf) }))
     await run.grow('users', { countMax: 200_000, batch: 500 }, (numbers) => {
       const rights = { vhost: '/', configure: '.*', write: '.*', read: '.*' }
       const permissions = numbers.map((n) => ({ ...rights, user: `user-${n}`, configure: `^team-${n}\\.` }))
@@ -52,7 +53,9 @@ export const DEFINITION_LOADS: Loads = {
   },
 
   async 'wrong-definitions'(run) {
-    const queues = times(250_000, (n) => queueOf('missing', `orders.q${n}`))
-    await run.once('250,000 queues of a missing host', () => define(run, { queues }))
+    for (const count of [250_000, 70_000]) {
+      const queues = times(count, (n) => queueOf('missing', `orders.q${n}`))
+      await run.once(`${count.toLocaleString('en')} queues of a missing host`, () => define(run, { queues }))
+    }
   },
 }

@@ -1,6 +1,6 @@
 import { groupedBy } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import type { DefinitionsReport } from '../../protocol/model/definitions-report.ts'
+import { type DefinitionsReport, problemCountOf } from '../../protocol/model/definitions-report.ts'
 import { counted } from '../output/rows.ts'
 import { done, JsonOnly, type Output } from '../verb.ts'
 import { type ManagementApi, pathOf } from './management-api.ts'
@@ -13,7 +13,7 @@ export function importDefinitions(
   return target.json(`${pathOf('definitions', vhost)}?report=true`, content)
 }
 
-/** Lists each item that was not taken. Warnings with the same reason share a line. */
+/** Lists the items that were not taken. Warnings with the same reason share a line. */
 export function reportOutput({ problems, taken }: DefinitionsReport, ...lastLines: string[]): Output {
   const failures = problems.filter(({ isFailure }) => isFailure)
   const warnings = groupedBy(
@@ -30,7 +30,7 @@ export function reportOutput({ problems, taken }: DefinitionsReport, ...lastLine
   ]
   const failure =
     failures.length > 0
-      ? `The import is not complete: ${counted(failures.length, 'item')} not taken.`
+      ? `The import is not complete: ${counted(problemCountOf(failures), 'item')} not taken.`
       : undefined
   return { ...done(lines, { taken: new JsonOnly(taken), problems: new JsonOnly(problems) }), failure }
 }

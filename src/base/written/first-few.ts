@@ -1,7 +1,11 @@
 const NAMED_MAX = 10
 
 /** The first items, then `and 12 more`: for people, who cannot read thousands of them. */
-export function firstFew(items: readonly string[], textOf = (item: string): string => item): string[] {
-  const more = items.length > NAMED_MAX ? [`and ${items.length - NAMED_MAX} more`] : []
+export function firstFew(
+  items: readonly string[],
+  textOf = (item: string): string => item,
+  count: number = items.length,
+): string[] {
+  const more = count > NAMED_MAX ? [`and ${count - NAMED_MAX} more`] : []
   return [...items.slice(0, NAMED_MAX).map((item) => textOf(item)), ...more]
 }

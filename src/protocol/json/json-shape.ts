@@ -7,6 +7,13 @@ const [OPEN_BRACKET, CLOSE_BRACKET, OPEN_BRACE, CLOSE_BRACE] = [0x5b, 0x5d, 0x7b
 
 /** Returns the limit that JSON exceeds, without parsing it. Undefined if there is none. */
 export function exceededLimitOf(json: Uint8Array, valuesMax: number = VALUES_MAX): string | undefined {
+  const count = valueCountOf(json)
+  if (count === undefined) return `${DEPTH_MAX} levels`
+  return count > valuesMax ? `${valuesMax} values` : undefined
+}
+
+/** Undefined if JSON is nested too deeply. */
+export function valueCountOf(json: Uint8Array): number | undefined {
   let [depth, count] = [0, 0]
   for (let at = 0; at < json.length && depth <= DEPTH_MAX; at++) {
     const byte = json[at]
@@ -18,8 +25,7 @@ export function exceededLimitOf(json: Uint8Array, valuesMax: number = VALUES_MAX
       count++
     }
   }
-  if (depth > DEPTH_MAX) return `${DEPTH_MAX} levels`
-  return count > valuesMax ? `${valuesMax} values` : undefined
+  return depth > DEPTH_MAX ? undefined : count
 }
 
 function stringEnd(json: Uint8Array, start: number): number {

@@ -11,6 +11,20 @@ export interface DefinitionProblem {
   readonly reason: string
   /** False: the item was taken, and this is a warning. */
   readonly isFailure: boolean
+  /** Set if it stands for so many problems of one section that are not listed. */
+  readonly count?: number
+}
+
+/** A report lists so many failures, and so many warnings, of each section. */
+export const LISTED_PROBLEMS_MAX = 100
+
+/** The `item` of the problem that stands for those that are not listed. */
+export function unlistedTitle(section: string): string {
+  return `further ${section}`
+}
+
+export function problemCountOf(problems: readonly DefinitionProblem[]): number {
+  return problems.reduce((sum, { count = 1 }) => sum + count, 0)
 }
 
 export function itemTitle(kind: string, name: string, vhost?: string): string {

@@ -20,7 +20,8 @@ export class ManagementService implements Service {
     const { host, management, settings } = this.#context
     if (settings.amqpDefinitionsFile === '') return
     const { StartupImport } = await import('./management-code.ts')
-    this.#startup = new StartupImport(host.disk, settings.amqpDefinitionsFile, () =>
+    const { countMax } = management.hostAccounts.tables.users
+    this.#startup = new StartupImport(host.disk, settings.amqpDefinitionsFile, countMax, () =>
       management.protocols().some((each) => hasDataOf(each, 'amqp')),
     )
   }

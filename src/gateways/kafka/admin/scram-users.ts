@@ -9,7 +9,6 @@ import {
 } from '../../../auth/scram-credentials.ts'
 import { keyOfSalted, SCRAM_ITERATIONS } from '../../../auth/scram-keys.ts'
 import { checkUsername, type User } from '../../../auth/user.ts'
-import { checkUserCount } from '../../../auth/user-table.ts'
 import { groupedBy } from '../../../base/lists.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
@@ -188,7 +187,7 @@ function alter(
     )
       throw invalid('the replicas of this broker would not get the user: give them all the same haSecret')
     refusingWith(ErrorCode.UNSUPPORTED_VERSION, () => broker.store.features.use(HASHED_USERS))
-    if (!known) refusingWith(ErrorCode.POLICY_VIOLATION, () => checkUserCount(accounts.users.size))
+    if (!known) refusingWith(ErrorCode.POLICY_VIOLATION, () => accounts.users.checkRoom())
     users[known ? 'update' : 'create'](username, { hashes })
   })
 }

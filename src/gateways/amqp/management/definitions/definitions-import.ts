@@ -1,16 +1,31 @@
+import { GUEST } from '../../../../auth/host-accounts.ts'
+import { USERS_PER_COMMIT } from '../../../../auth/user-directory.ts'
 import { type ErrorKind, MqError, messageOf } from '../../../../base/errors.ts'
-import { WorkSlices } from '../../../../base/work-slices.ts'
+import type { MemoryKind } from '../../../../base/heap-budget.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
 import type { WrittenFile } from '../../../../base/written/text.ts'
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
+import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
-import { type DefinitionsReport, itemTitle } from '../../../../protocol/model/definitions-report.ts'
+import {
+  type DefinitionProblem,
+  type DefinitionsReport,
+  itemTitle,
+  LISTED_PROBLEMS_MAX,
+  unlistedTitle,
+} from '../../../../protocol/model/definitions-report.ts'
 import { readJson } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
 import { SECTIONS, type Section } from './sections.ts'
 
-/** Clients see no part of definitions up to this size before the whole. */
+/** At the start, clients see no part of definitions up to this size before the whole. */
 const ATOMIC_ITEMS = 5000
+
+/** Outside a catalogue, so many users are checked and stored without a pause. */
+const USERS_PER_STEP = 16
+
+const USER_SECTIONS = SECTIONS.filter(({ memoryKind }) => memoryKind === 'users')
 
 /** The faults of one item. Any other error ends the import. */
 const ITEM_FAULTS: readonly ErrorKind[] = [
@@ -22,7 +37,9 @@ const ITEM_FAULTS: readonly ErrorKind[] = [
 ]
 
 /** The entries of a file, by the name of their list. */
-export type Definitions = ReadonlyMap<string, readonly JsonFields[]>
+export type Definitions = ReadonlyMap<string, readonly FastJsonObject[]>
+
+type Entry = readonly [Section, JsonFields]
 
 type Lists = Record<string, object[]>
 
@@ -41,15 +58,11 @@ interface Importer {
 /** @throws MqError of the file's kind */
 export function readDefinitions(file: WrittenFile): Definitions {
   const { whole } = readJson(file)
-  const lists = new Map<string, JsonFields[]>()
+  const lists = new Map<string, FastJsonObject[]>()
   for (const [name, value] of Object.entries(whole)) {
     const isList =
       Array.isArray(value) && value.every((item) => item instanceof Object && !Array.isArray(item))
-    if (isList)
-      lists.set(
-        name,
-        value.map((item, index) => new JsonFields(item, `${name}[${index}]`)),
-      )
+    if (isList) lists.set(name, value as FastJsonObject[])
     else if (value !== null && isSection(name))
       throw new MqError(file.kind, `${file.path}: ${name} must be a list of objects`)
   }
@@ -65,6 +78,11 @@ export function hasUsers(file: Definitions): boolean {
   return file.get('users')?.[0] !== undefined
 }
 
+export function userNamesIn(files: readonly Definitions[]): Set<string> {
+  const users = files.flatMap((file) => file.get('users') ?? [])
+  return new Set(users.flatMap(({ name }) => (typeof name === 'string' ? name : [])))
+}
+
 /** One import. It takes all that it can, deletes nothing, and can be repeated. */
 export class DefinitionsImport {
   readonly #target: Target
@@ -74,31 +92,116 @@ export class DefinitionsImport {
   /** The items for the virtual hosts of other groups, by group. */
   readonly #foreign = new Map<string, Lists>()
   readonly #report: DefinitionsReport = { taken: {}, problems: [] }
+  /** The number of failures and of warnings in each section, and the problem for those that are not listed. */
+  readonly #noted = new Map<string, { count: number; rest?: DefinitionProblem }>()
+  readonly #slices: WorkSlices
+  #count = 0
 
   constructor({ accounts, broker, cluster }: Target, importer: Importer) {
     this.#target = { accounts, broker, cluster }
     this.#importer = importer
     this.#users = new UserEditor(this.#target, importer.by)
+    this.#slices = new WorkSlices(broker.host.clock, 256 * STEPS_PER_READING)
   }
 
-  /** Resolves when the changes are synced. Outside a catalogue, users are taken before the first pause. */
+  /**
+   * Resolves when the changes are synced. At the start and outside a catalogue, users are taken before the first pause.
+   * @throws MqError invalidParameter or outOfMemory before any change, if there is no room for all that is new
+   */
   async run(files: readonly Definitions[]): Promise<DefinitionsReport> {
-    const { broker } = this.#target
-    const slices = new WorkSlices(broker.host.clock)
-    let count = 0
-    for (const section of SECTIONS) {
-      const committed = !section.isGlobal && this.#users.commit()
-      if (committed) await this.#after(committed)
-      for (const fields of files.flatMap((file) => file.get(section.name) ?? [])) {
-        const isDue = ++count > ATOMIC_ITEMS && !section.isGlobal && slices.isDue()
-        const wait = this.#take(section, fields) ?? (isDue && slices.pause())
-        if (wait) await this.#after(wait)
-      }
-    }
+    for (const wait of this.#importing(files)) if (wait) await this.#after(wait)
     for (const [group, lists] of this.#foreign) await this.#forward(group, lists)
     this.#conclude(files)
-    await broker.queues.stored(true)
+    await this.#target.broker.queues.stored(true)
     return this.#report
+  }
+
+  *#importing(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
+    if (this.#importer.vhost === undefined) this.#checkUserCount(files)
+    yield* this.#checkingMemory(files)
+    for (const section of SECTIONS) {
+      if (section === USER_SECTIONS[0]) yield* this.#takingUsers(files)
+      if (USER_SECTIONS.includes(section)) continue
+      for (const [, fields] of entriesOf(files, [section]))
+        yield this.#take(section, fields) ?? this.#pause(!section.isGlobal && ++this.#count > ATOMIC_ITEMS)
+    }
+  }
+
+  #pause(isAlsoAtStart = false): Promise<void> | undefined {
+    const mayPause = isAlsoAtStart || this.#importer.by !== undefined
+    return mayPause && this.#slices.isDue(STEPS_PER_READING) ? this.#slices.pause() : undefined
+  }
+
+  #checkUserCount(files: readonly Definitions[]): void {
+    const { isOpen, tables } = this.#target.accounts
+    const names = userNamesIn(files)
+    if (isOpen && names.size > 0) names.add(GUEST.name)
+    tables.users.checkRoom([...names].filter((name) => !tables.users.get(name)).length)
+  }
+
+  *#checkingMemory(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
+    const { memory } = this.#target.broker
+    const named = new Set(files.flatMap((file) => file.get('vhosts') ?? []).map(({ name }) => name))
+    const kinds = new Set<MemoryKind>()
+    let sum = 0
+    for (const [section, fields] of entriesOf(files, SECTIONS)) {
+      const bytes = this.#newBytesOf(section, fields, named)
+      if (bytes > 0) kinds.add(section.memoryKind ?? 'definitions')
+      sum += bytes
+      yield this.#pause()
+    }
+    for (const kind of kinds)
+      for (const user of [undefined, this.#importer.actor.user]) memory.foresee(kind, sum, { user })
+  }
+
+  /** 0 for an item of another group, and for one that `take` will report. @param named the file's virtual hosts */
+  #newBytesOf(section: Section, fields: JsonFields, named: ReadonlySet<unknown>): number {
+    const { accounts, broker, cluster } = this.#target
+    const vhost = this.#importer.vhost ?? fields.whole.vhost
+    const host = typeof vhost === 'string' ? broker.hosts.find(vhost) : undefined
+    const isCreated = typeof vhost === 'string' && named.has(vhost) && !broker.hostDirectory.has(vhost)
+    if (section.isGlobal ? this.#importer.vhost !== undefined : !(host || isCreated)) return 0
+    try {
+      return section.newBytesOf?.({ accounts, broker, cluster, fields, host }) ?? 0
+    } catch (error) {
+      if (isItemFault(error)) return 0
+      throw error
+    }
+  }
+
+  /** Each user is stored with all its permissions, because it would have more rights without its topic permissions. */
+  *#takingUsers(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
+    const { copies, directory } = this.#target.accounts.tables
+    const size = directory.isShared ? USERS_PER_COMMIT : USERS_PER_STEP
+    const [parts, partByUser]: [Entry[][], Map<unknown, Entry[]>] = [[], new Map()]
+    for (const entry of entriesOf(files, USER_SECTIONS)) {
+      const user = entry[1].raw(entry[0] === USER_SECTIONS[0] ? 'name' : 'user')
+      if (!partByUser.has(user) && partByUser.size % size === 0) parts.push([])
+      const part = partByUser.get(user) ?? parts.at(-1) ?? []
+      partByUser.set(user, part)
+      part.push(entry)
+      yield this.#pause()
+    }
+    const commit = (): Promise<void> | undefined => this.#users.commit()
+    try {
+      for (const part of parts) {
+        for (const entry of part) void this.#take(...entry)
+        yield (copies ? copies.hold(commit) : commit()) ?? this.#pause()
+      }
+    } finally {
+      copies?.release()
+    }
+  }
+
+  #note(section: string, problem: DefinitionProblem): void {
+    const key = `${section} ${problem.isFailure}`
+    const noted = this.#noted.get(key) ?? { count: 0 }
+    this.#noted.set(key, noted)
+    const count = ++noted.count - LISTED_PROBLEMS_MAX
+    if (count <= 1) this.#report.problems.push(problem)
+    if (count < 1) return
+    noted.rest ??= problem
+    Object.assign(noted.rest, { item: unlistedTitle(section), reason: `${count} are not listed`, count })
   }
 
   async #after(wait: Promise<void>): Promise<void> {
@@ -144,14 +247,14 @@ export class DefinitionsImport {
   #take(section: Section, fields: JsonFields): Promise<void> | undefined {
     if (this.#setAside(section, fields)) return undefined
     const { actor, group, vhost } = this.#importer
-    const { problems, taken } = this.#report
+    const { taken } = this.#report
     const note = (reason: string, isFailure = false): void =>
-      void problems.push({ item: titleOf(section, fields, vhost), reason, isFailure })
+      this.#note(section.name, { item: titleOf(section, fields, vhost), reason, isFailure })
     const count = (): void => {
       taken[section.name] = (taken[section.name] ?? 0) + 1
     }
     const leave = (error: unknown): void => {
-      if (!(error instanceof MqError) || !ITEM_FAULTS.includes(error.kind)) throw error
+      if (!isItemFault(error)) throw error
       note(error.message, true)
     }
     try {
@@ -191,13 +294,24 @@ export class DefinitionsImport {
     const { problems } = this.#report
     for (const [name, { length }] of files.flatMap((file) => [...file]))
       if (length > 0 && !isSection(name))
-        problems.push({ item: itemTitle('section', name), reason: 'it is unknown', isFailure: true })
+        this.#note('sections', { item: itemTitle('section', name), reason: 'it is unknown', isFailure: true })
     if (!files.some(hasUsers)) return
     const warnings = accounts.isOpen
       ? ['it has no users, so guest can log in from any address']
       : accounts.warnings()
     for (const reason of warnings) problems.push({ item: 'the broker', reason, isFailure: false })
   }
+}
+
+function* entriesOf(files: readonly Definitions[], sections: readonly Section[]): Iterable<Entry> {
+  for (const section of sections)
+    for (const file of files)
+      for (const [index, item] of (file.get(section.name) ?? []).entries())
+        yield [section, new JsonFields(item, `${section.name}[${index}]`)]
+}
+
+function isItemFault(error: unknown): error is MqError {
+  return error instanceof MqError && ITEM_FAULTS.includes(error.kind)
 }
 
 function isSection(name: string): boolean {

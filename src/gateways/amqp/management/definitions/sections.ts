@@ -1,10 +1,21 @@
 import { GUEST } from '../../../../auth/host-accounts.ts'
 import { readPermission, readTopicPermission } from '../../../../auth/host-grants.ts'
+import { permissionBytesOf, USER_BYTES } from '../../../../auth/user-table.ts'
 import { MqError } from '../../../../base/errors.ts'
+import type { MemoryKind } from '../../../../base/heap-budget.ts'
+import {
+  bindingBytesOf,
+  exchangeBytesOf,
+  HOST_BYTES,
+  policyBytesOf,
+} from '../../../../broker/exchanges/estimates.ts'
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
+import type { Binding } from '../../../../broker/exchanges/model/definitions.ts'
 import { inertSettings } from '../../../../broker/exchanges/rules/inert-settings.ts'
 import { SETTINGS } from '../../../../broker/exchanges/rules/settings.ts'
+import { storedText } from '../../../../broker/exchanges/rules/value-checks.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
+import { queueBytesOf } from '../../../../broker/queues/model/queue-state.ts'
 import { type JsonFields, readInteger } from '../../../../protocol/json/json-fields.ts'
 import { objectAt, tableAt, tagsOf } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
@@ -27,6 +38,13 @@ export interface Item extends Target {
   warn(reason: string): void
 }
 
+/** One entry before the import. */
+interface Preview extends Target {
+  readonly fields: JsonFields
+  /** Undefined if the import creates it. */
+  readonly host: VirtualHost | undefined
+}
+
 export interface Section {
   readonly name: string
   /** What reports call an entry. */
@@ -35,6 +53,10 @@ export interface Section {
   readonly isGlobal?: true
   /** Whether `take` stores nothing, so that reports do not count its entries. */
   readonly isIgnored?: true
+  /** Default: `definitions`. The sections of `users` are taken user by user. */
+  readonly memoryKind?: MemoryKind
+  /** What an entry adds to the memory budget. @throws MqError if it is wrong */
+  newBytesOf?(entry: Preview): number
   /**
    * @returns a promise only if it has to wait
    * @throws MqError if the entry was not taken, or only in part
@@ -52,15 +74,37 @@ const CLUSTER_PARAMETERS = [
 
 /** In the order of their import. */
 export const SECTIONS: readonly Section[] = [
-  { name: 'vhosts', kind: 'vhost', isGlobal: true, take: takeHost },
-  { name: 'users', kind: 'user', isGlobal: true, take: takeUser },
+  {
+    name: 'vhosts',
+    kind: 'vhost',
+    isGlobal: true,
+    take: takeHost,
+    newBytesOf: ({ broker, fields }) => (broker.hostDirectory.has(fields.text('name')) ? 0 : HOST_BYTES),
+  },
+  {
+    name: 'users',
+    kind: 'user',
+    isGlobal: true,
+    memoryKind: 'users',
+    take: takeUser,
+    newBytesOf: ({ accounts, fields }) => (accounts.tables.users.get(fields.text('name')) ? 0 : USER_BYTES),
+  },
   {
     name: 'permissions',
     kind: 'permission of',
     isGlobal: true,
+    memoryKind: 'users',
+    newBytesOf: (entry) => newPermissionBytes(entry, 'permissions'),
     take: (item) => item.users.permit(userOf(item), readPermission(item.hostName(), item.fields)),
   },
-  { name: 'topic_permissions', kind: 'topic permission of', isGlobal: true, take: takeTopicPermission },
+  {
+    name: 'topic_permissions',
+    kind: 'topic permission of',
+    isGlobal: true,
+    memoryKind: 'users',
+    newBytesOf: (entry) => newPermissionBytes(entry, 'topicPermissions'),
+    take: takeTopicPermission,
+  },
   {
     name: 'global_parameters',
     kind: 'global parameter',
@@ -70,11 +114,30 @@ export const SECTIONS: readonly Section[] = [
       if (!CLUSTER_PARAMETERS.includes(fields.text('name'))) throw unsupported('global parameters')
     },
   },
-  { name: 'policies', kind: 'policy', take: (item) => takePolicy(item, 'policies', item.fields) },
-  { name: 'parameters', kind: 'parameter', take: takeParameter },
-  { name: 'exchanges', kind: 'exchange', take: takeExchange },
-  { name: 'queues', kind: 'queue', take: takeQueue },
-  { name: 'bindings', kind: 'binding', take: takeBinding },
+  {
+    name: 'policies',
+    kind: 'policy',
+    take: (item) => takePolicy(item, 'policies', item.fields),
+    newBytesOf: (entry) => newPolicyBytes(entry, 'policies', entry.fields),
+  },
+  {
+    name: 'parameters',
+    kind: 'parameter',
+    take: takeParameter,
+    newBytesOf: (entry) =>
+      entry.fields.text('component') === 'operator_policy'
+        ? newPolicyBytes(entry, 'operatorPolicies', objectAt(entry.fields, 'value'))
+        : 0,
+  },
+  { name: 'exchanges', kind: 'exchange', take: takeExchange, newBytesOf: newExchangeBytes },
+  { name: 'queues', kind: 'queue', take: takeQueue, newBytesOf: newQueueBytes },
+  {
+    name: 'bindings',
+    kind: 'binding',
+    memoryKind: 'bindings',
+    take: takeBinding,
+    newBytesOf: newBindingBytes,
+  },
 ]
 
 function takeHost({ broker, fields, group, warn }: Item): unknown {
@@ -170,14 +233,56 @@ function takeQueue({ actor, fields, host, warn }: Item): void {
   if (!fields.has('durable')) warn('it has no field durable, so a restart deletes it')
 }
 
-function takeBinding({ actor, fields, host }: Item): boolean | Promise<boolean> {
+/** Undefined for a binding that is left out. */
+function bindingIn(fields: JsonFields): Binding | undefined {
   const [source, destination] = [fields.text('source'), fields.text('destination')]
   const kind = fields.word('destination_type', ['queue', 'exchange'])
   const binding = readBinding({ source, kind, destination }, fields)
   const isImplicit = source === '' && binding.key === destination
-  if (kind === 'queue' && (isImplicit || destination.startsWith('amq.'))) return false
+  return kind === 'queue' && (isImplicit || destination.startsWith('amq.')) ? undefined : binding
+}
+
+function takeBinding({ actor, fields, host }: Item): boolean | Promise<boolean> {
+  const binding = bindingIn(fields)
+  if (!binding) return false
   const add = (): boolean => host().bindings.add(binding, actor)
   return host().bindings.prepare(binding)?.then(add) ?? add()
+}
+
+function newPermissionBytes({ accounts, fields }: Preview, kind: 'permissions' | 'topicPermissions'): number {
+  const { exchange, vhost } = fields.whole
+  const stored: readonly { readonly vhost: string; readonly exchange?: string }[] =
+    accounts.tables.users.get(fields.text('user'))?.grants?.[kind] ?? []
+  return stored.some((each) => each.vhost === vhost && each.exchange === exchange)
+    ? 0
+    : permissionBytesOf(fields.whole)
+}
+
+function newPolicyBytes(
+  { fields, host }: Preview,
+  kind: 'policies' | 'operatorPolicies',
+  value: JsonFields,
+): number {
+  const name = fields.text('name')
+  return host?.[kind].find(name) ? 0 : policyBytesOf(readPolicy(name, value))
+}
+
+function newExchangeBytes({ fields, host }: Preview): number {
+  const name = fields.text('name')
+  return isBuiltIn(name) || host?.exchanges.find(name) ? 0 : exchangeBytesOf(readExchange(name, fields))
+}
+
+function newQueueBytes({ fields, host }: Preview): number {
+  const name = fields.text('name')
+  if (isBuiltIn(name) || host?.queues.find(name)) return 0
+  return queueBytesOf(name, { details: storedText(readQueue(name, fields).arguments) })
+}
+
+function newBindingBytes({ fields, host }: Preview): number {
+  const binding = bindingIn(fields)
+  return !binding || host?.bindings.has(binding)
+    ? 0
+    : bindingBytesOf(binding.key, storedText(binding.arguments))
 }
 
 /** Whether the broker creates this exchange itself. */

@@ -7,7 +7,13 @@ import { OPERATOR } from '../../../../broker/exchanges/model/clients.ts'
 import { DEFAULT_HOST } from '../../../../protocol/catalogue/hosts.ts'
 import type { Target } from '../items/target.ts'
 import { importedDigest } from '../state/imported-digest.ts'
-import { type Definitions, DefinitionsImport, hasUsers, readDefinitions } from './definitions-import.ts'
+import {
+  type Definitions,
+  DefinitionsImport,
+  hasUsers,
+  readDefinitions,
+  userNamesIn,
+} from './definitions-import.ts'
 
 const CLEARANCE_POLL_MS = 20
 
@@ -20,11 +26,17 @@ export class StartupImport {
   #files: readonly Definitions[] | undefined
 
   /** @throws MqError badSetting, so that the broker does not start with guest in place of the file's users */
-  constructor(disk: Disk, path: string, hasPort: () => boolean) {
+  constructor(disk: Disk, path: string, usersMax: number, hasPort: () => boolean) {
     this.#hasPort = hasPort
     const files = filesAt(disk, path)
     this.#path = path
     this.#files = files.map(readDefinitions)
+    const { size } = userNamesIn(this.#files)
+    if (size > usersMax)
+      throw new MqError(
+        'badSetting',
+        `amqpDefinitionsFile ${path} has ${size} users, but at most ${usersMax} are allowed (setting usersMax)`,
+      )
     this.#digest = files
       .reduce((hash, { content }) => hash.update(content), createHash('sha256'))
       .digest('hex')
@@ -37,7 +49,7 @@ export class StartupImport {
       void this.#run(target, isElected).catch((error) =>
         host.log.error(
           { file: this.#path, error: messageOf(error) },
-          'the import of definitions has stopped. Repeat it with ternmq definitions import',
+          'the import of definitions has stopped. Remove the cause, then restart or use ternmq definitions import',
         ),
       )
     queues.listen({ serving })

@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import {
+  encodingOf,
   MISREAD,
   Places,
   SAVE_AS_UTF8,
@@ -24,7 +25,10 @@ export function readJson(file: WrittenFile): JsonFields {
   const fault = (problem: string, at = -1): MqError =>
     new MqError(file.kind, `${file.path}${at >= 0 ? `:${new Places(text).of(at)}` : ''}: ${problem}`)
   if (text.includes(MISREAD) && !isUtf8(file.content)) throw fault(SAVE_AS_UTF8, text.indexOf(MISREAD))
-  const limit = exceededLimitOf(Buffer.from(text), VALUES_MAX)
+  const limit = exceededLimitOf(
+    encodingOf(file.content) === 'utf-8' ? file.content : Buffer.from(text),
+    VALUES_MAX,
+  )
   if (limit) throw fault(`JSON may have ${limit}`)
   if (!/^\s*\{/.test(text)) throw fault('a JSON object must begin with {', text.search(/\S/))
   try {

@@ -1,7 +1,10 @@
 import { MqError } from '../../../../base/errors.ts'
+import { Charge } from '../../../../base/heap-budget.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { firstFew } from '../../../../base/written/first-few.ts'
 import { WRITTEN_BYTES_MAX } from '../../../../base/written/text.ts'
+import { valueCountOf } from '../../../../protocol/json/json-shape.ts'
+import { type DefinitionsReport, problemCountOf } from '../../../../protocol/model/definitions-report.ts'
 import { allDefinitions, hostDefinitions } from '../definitions/definitions-export.ts'
 import { DefinitionsImport, readDefinitions } from '../definitions/definitions-import.ts'
 import type { Call } from './call.ts'
@@ -9,6 +12,9 @@ import { otherParts, partOf } from './other-groups.ts'
 import { productJson } from './overview.ts'
 import { json, longJson, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
+
+/** The memory of a parsed file: for each of its bytes, and for each of its values. */
+const [PARSED_BYTES_PER_BYTE, VALUE_BYTES] = [3, 32]
 
 export const definitionRoutes: readonly Route[] = [
   route('GET definitions/:vhost?', 'administrator', exported, { audit: 'changes' }),
@@ -24,24 +30,32 @@ async function exported(call: Call): Promise<HttpResponse> {
   return longJson({ rabbit_version: product.rabbitmq_version, ...product, ...lists })
 }
 
-async function imported(call: Call): Promise<HttpResponse> {
+async function importing(call: Call, charge: Charge): Promise<DefinitionsReport> {
   const vhost = call.names.has('vhost') ? call.host.name : undefined
-  const file = readDefinitions({
-    path: 'definitions',
-    content: await uploaded(call),
-    kind: 'invalidParameter',
-  })
-  const report = await new DefinitionsImport(call.parts, {
+  charge.take(PARSED_BYTES_PER_BYTE * call.body.length)
+  const content = await uploaded(call)
+  charge.take(VALUE_BYTES * (valueCountOf(content) ?? 0))
+  const file = readDefinitions({ path: 'definitions', content, kind: 'invalidParameter' })
+  return new DefinitionsImport(call.parts, {
     by: call.login.name,
     actor: call,
     vhost,
     forward: (group, lists) => partOf(call, group, '?report=true', lists),
   }).run([file])
+}
+
+async function imported(call: Call): Promise<HttpResponse> {
+  const charge = new Charge(call.broker.memory, 'definitions')
+  const report = await importing(call, charge).finally(() => charge.close())
   const { problems, taken } = report
   const linesOf = (some: typeof problems): string[] =>
-    firstFew(some.map(({ item, reason }) => `${item}: ${reason}`))
+    firstFew(
+      some.map(({ item, reason }) => `${item}: ${reason}`),
+      undefined,
+      problemCountOf(some),
+    )
   const failures = problems.filter(({ isFailure }) => isFailure)
-  call.details = Object.entries({ ...taken, notTaken: failures.length })
+  call.details = Object.entries({ ...taken, notTaken: problemCountOf(failures) })
     .map((pair) => pair.join('='))
     .join(' ')
   // most tools do not show the body of a success
