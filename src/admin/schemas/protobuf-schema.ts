@@ -12,6 +12,9 @@ const BUILT_IN = /^(google|confluent)\//
 
 const INDEXES_MAX = 32
 
+/** The time that protobufjs needs for a message grows with the square of its fields. */
+const [MESSAGE_FIELDS_MAX, FIELDS_MAX] = [2000, 10_000]
+
 /**
  * @param imported returns undefined for a file that does not exist
  * @param typeName the message of plain bodies. Default: the only one of the file
@@ -23,8 +26,11 @@ export function protobufSchema(
   typeName?: string,
 ): Schema {
   const root = new protobuf.Root()
-  const { imports, messages } = addFile(main, root)
-  addImports(root, { main, imports }, imported)
+  const messages = limitingFields(() => {
+    const { imports, messages } = addFile(main, root)
+    addImports(root, { main, imports }, imported)
+    return messages
+  })
   try {
     readUnknownTypesAsBytes(root, root)
     // options extend the messages of descriptor.proto, which bodies do not need
@@ -48,6 +54,29 @@ export function protobufSchema(
       const type = root.lookupType(`.${indexedMessage(messages, reader).name}`)
       return decoded(type, bytes.subarray(reader.pos), allowance)
     },
+  }
+}
+
+/** protobufjs has no hook for this, and texts, descriptors and extensions all add their fields with this method. */
+function limitingFields<Result>(parse: () => Result): Result {
+  const { prototype } = protobuf.Type
+  const { add } = prototype
+  const counts = new Map<protobuf.Type, number>()
+  let sum = 0
+  prototype.add = function (object) {
+    if (object instanceof protobuf.Field) {
+      const count = (counts.get(this) ?? 0) + 1
+      counts.set(this, count)
+      if (count > MESSAGE_FIELDS_MAX)
+        throw undecodable(`${this.name} has more than ${MESSAGE_FIELDS_MAX} fields`)
+      if (++sum > FIELDS_MAX) throw undecodable(`it has more than ${FIELDS_MAX} fields`)
+    }
+    return add.call(this, object)
+  }
+  try {
+    return parse()
+  } finally {
+    prototype.add = add
   }
 }
 
