@@ -71,8 +71,9 @@ export const KAFKA_LOADS: Loads = {
       protocols,
     }
     // a connection has one join at a time, and the first one of a group is delayed
-    const clients = await Promise.all(times(1000, () => kafka(run)))
-    await run.grow('groups with 50 kB of metadata', { countMax: 100_000 }, async ([first = 0]) => {
+    const clients = await Promise.all(times(100 * run.scale, () => kafka(run)))
+    const growth = { countMax: 100_000, batch: clients.length }
+    await run.grow('groups with 50 kB of metadata', growth, async ([first = 0]) => {
       const joins = clients.map((client, n) =>
         client.ask(JoinGroup, { ...member, groupId: `g${first + n}` }, JOIN_VERSION),
       )

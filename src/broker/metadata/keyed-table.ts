@@ -1,5 +1,6 @@
 import type { Feature } from '../../base/release.ts'
 import { forEachInSteps, type Steps } from '../../base/steps.ts'
+import { WeighedMap } from '../../base/weighed-map.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { LargeMetadataTable } from './metadata.ts'
@@ -25,6 +26,8 @@ export interface TableSpec<Value, Key = string> {
   readonly topicOf?: Owner<Value, Key>
   /** The entries of a group are deleted with it. */
   readonly groupOf?: Owner<Value, Key>
+  /** Estimates an entry for `memoryBytes`. */
+  readonly bytesOf?: (value: Value, key: Key) => number
 }
 
 /**
@@ -48,7 +51,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
    */
   onLoaded: (key: Key | undefined) => void = () => undefined
   /** A change of this map writes no line. */
-  protected entries = new Map<Key, Value>()
+  protected entries: Map<Key, Value>
   readonly #spec: TableSpec<Value, Key>
 
   constructor(spec: TableSpec<Value, Key>) {
@@ -61,6 +64,11 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
     this.requires = spec.requires
     this.isUnused = !spec.isAlwaysStored
     this.#spec = spec
+    this.entries = this.#newEntries()
+  }
+
+  get memoryBytes(): number {
+    return this.entries instanceof WeighedMap ? this.entries.bytes : 0
   }
 
   get all(): ReadonlyMap<Key, Value> {
@@ -96,7 +104,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
 
   *prepare(content: Buffer): Steps<() => void> {
     const decoded = this.#spec.codec.decodeFile(yield* JsonFields.readingFile(content, this.fileName))
-    const entries = new Map<Key, Value>()
+    const entries = this.#newEntries()
     yield* forEachInSteps('next' in decoded ? yield* decoded : decoded, (entry) => entries.set(...entry))
     return () => {
       this.isUnused = false
@@ -119,6 +127,10 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
 
   clearedContent(): FastJsonObject | undefined {
     return this.entries.size > 0 ? this.#spec.codec.encodeFile([]) : undefined
+  }
+
+  #newEntries(): Map<Key, Value> {
+    return this.#spec.bytesOf ? new WeighedMap(this.#spec.bytesOf) : new Map()
   }
 
   #deleteOwned(owner: Owner<Value, Key> | undefined, name: string): void {

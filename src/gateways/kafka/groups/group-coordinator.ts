@@ -309,7 +309,8 @@ export class GroupCoordinator {
       retry.retryTopic(groups.forUse(name))
     } catch (error) {
       if (!(error instanceof MqError)) throw error
-      return { error: 'GROUP_ID_NOT_FOUND', reason: error.message }
+      const isScarce = error.kind === 'outOfMemory'
+      return { error: isScarce ? 'COORDINATOR_NOT_AVAILABLE' : 'GROUP_ID_NOT_FOUND', reason: error.message }
     }
     const isJoining = protocolType !== undefined
     if ((isNew || isJoining) && !kafkaGroups.knows(name))

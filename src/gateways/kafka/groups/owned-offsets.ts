@@ -49,6 +49,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
       if (queue.queueId < 0) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (!parts.broker.canStoreOffsets) return ErrorCode.COORDINATOR_NOT_AVAILABLE
       if (each.offset !== NO_COMMIT.offset) parts.broker.offsets.forUse(group, each.topic)
+      parts.state.kafkaOffsets.admit(group, queue, each.metadata)
       parts.state.kafkaOffsets.commit(group, queue, each)
       parts.state.offsetReplaced(group, queue)
       return ErrorCode.NONE

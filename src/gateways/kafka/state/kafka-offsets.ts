@@ -1,3 +1,4 @@
+import type { HeapBudget } from '../../../base/heap-budget.ts'
 import type { Deletions } from '../../../broker/admin/deletions.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import type { SubscriptionGroupTable } from '../../../broker/metadata/subscription-group-table.ts'
@@ -21,12 +22,16 @@ export interface KafkaCommit {
 /** Kafka's name for the start of a queue. The admin of kafkajs commits it to reset a group. */
 const EARLIEST = -2
 
+/** Metadata up to this length, such as that of Kafka Streams, is stored also when memory is scarce. */
+const SHORT_METADATA_LENGTH = 64
+
 /** A note is valid only while the group is at `stored`, so a reset or a RocketMQ consumer outdates it. */
 interface Note extends KafkaCommit {
   readonly stored: number
 }
 
 interface Parts {
+  readonly memory: HeapBudget
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
   readonly kafkaGroups: KafkaGroups
@@ -48,6 +53,7 @@ export class KafkaOffsets implements OffsetMetadata {
     journalKind: 'O',
     syncsAtOnce: false,
     topicOf: (key) => key.slice(0, key.indexOf('@')),
+    bytesOf: ({ metadata }, key) => 192 + key.length + 2 * metadata.length,
     codec: jsonEntries({
       read: (fields) => ({
         offset: fields.integer('offset'),
@@ -78,6 +84,13 @@ export class KafkaOffsets implements OffsetMetadata {
       return { offset: Math.max(offset, views.at(queue, 'topic')?.start ?? 0), metadata: '' }
     const note = this.table.get(keyOf(group, queue))
     return note?.stored === offset ? note : { offset, metadata: '' }
+  }
+
+  /** @throws MqError outOfMemory unless there is room for metadata that is longer than the stored one */
+  admit(group: string, queue: TopicQueue, { length }: string): void {
+    if (length <= SHORT_METADATA_LENGTH) return
+    const addedLength = length - (this.table.get(keyOf(group, queue))?.metadata.length ?? 0)
+    if (addedLength > 0) this.#parts.memory.admit('groups', 2 * addedLength)
   }
 
   /**

@@ -59,7 +59,7 @@ export class KafkaState implements BrokerFeature {
       slots,
     })
     this.#broker = broker
-    this.estimates = transactions.estimates
+    this.estimates = { ...transactions.estimates, groups: () => kafkaOffsets.table.memoryBytes }
     this.groupConfigs = new StoredGroupConfigs(broker)
     this.kafkaGroups = kafkaGroups
     this.kafkaOffsets = kafkaOffsets
