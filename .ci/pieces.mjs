@@ -22,6 +22,11 @@ export const pieces = [
   suite('browser-full', 'test:browser'),
   { ...npm('release', 'release -- --check'), hasNoTests: true },
   suite('soak', 'bench -- soak'),
+  suite(
+    'noisy-neighbour',
+    'bench -- noisy-neighbour --limits 256 --untimed --loads sessions,retained,prefetch,queues,large-messages,offsets',
+  ),
+  suite('parser-fuzz', 'bench -- parser-fuzz --seed $SEED'),
   suite('node24', 'test'),
   { ...npm('node26', 'test'), node: 26 },
   suite('packed-nest', 'test:packed -- nest-new-12-cjs nest-new-12-esm'),

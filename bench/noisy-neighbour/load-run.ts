@@ -24,6 +24,8 @@ interface Growth {
   readonly countMax: number
   /** How many items one step adds. Default: 1,000. */
   readonly batch?: number
+  /** The longest duration. Default: a multiple of the bound for CPU time. */
+  readonly seconds?: number
 }
 
 interface Closable {
@@ -57,6 +59,10 @@ export class LoadRun {
     this.#parts = parts
     this.ports = parts.ports
     this.scale = parts.scale
+  }
+
+  get isAlive(): boolean {
+    return this.#parts.isAlive()
   }
 
   /** Keeps a connection until `disconnect`. */
@@ -123,11 +129,11 @@ export class LoadRun {
   }
 
   async #repeat(
-    { batch = 1000, countMax }: Growth,
+    { batch = 1000, countMax, seconds = WALL_FACTOR * this.#parts.cpuSMax }: Growth,
     step: (numbers: number[]) => Promise<unknown>,
   ): Promise<{ count: number; end?: string; isRefused?: boolean }> {
     const { cpuSMax, isAlive, pid } = this.#parts
-    const [endCpuS, endMs] = [cpuS([pid]) + cpuSMax, performance.now() + WALL_FACTOR * cpuSMax * 1000]
+    const [endCpuS, endMs] = [cpuS([pid]) + cpuSMax, performance.now() + seconds * 1000]
     let count = 0
     try {
       while (count < countMax) {

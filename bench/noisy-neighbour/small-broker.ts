@@ -77,7 +77,7 @@ export class SmallBroker {
   /** The errors in the log since the last start. */
   get errors(): string[] {
     const lines = this.server.process.log().filter(({ level }) => level >= ERROR_LEVEL)
-    return lines.map((line) => JSON.stringify(line))
+    return lines.map((line) => JSON.stringify({ ...line, time: undefined }))
   }
 
   /** @throws Error if the process ends before it is ready */
