@@ -15,12 +15,16 @@ export interface FuzzPlan {
   readonly seconds: number
 }
 
-const CONNECTIONS_AT_ONCE = 50
+const CONNECTIONS_AT_ONCE = 100
 const SILENT_MS = 40
-const ROUNDS_MAX = 10
+const ROUNDS_MAX = 25
 
 class FuzzedSocket extends RawSocket {
   receivedBytes = 0
+
+  get isSilent(): boolean {
+    return this.receivedBytes === 0 && this.refusal === undefined
+  }
 
   protected read(chunk: Buffer): void {
     this.receivedBytes += chunk.length
@@ -31,16 +35,16 @@ class FuzzedSocket extends RawSocket {
 export function fuzzLoad(corpus: Corpus, { countMax, from, seconds, seed }: FuzzPlan): Load {
   return async (run) => {
     await startReaders(run)
-    const totals = { frames: 0, closed: 0, receivedBytes: 0 }
+    const totals = { connections: 0, silent: 0, frames: 0, closed: 0, receivedBytes: 0 }
     await run.grow('connections', { countMax, batch: CONNECTIONS_AT_ONCE, seconds }, (numbers) =>
       Promise.all(
         numbers.map(async (number) => {
           const random = new SeededRandom(`${seed} ${from + number}`)
-          const [frames, client] = [
-            changedFrames(corpus, random),
-            run.keep(new FuzzedSocket(run.ports[corpus.port])),
-          ]
+          const frames = changedFrames(corpus, random)
+          const client = run.keep(new FuzzedSocket(run.ports[corpus.port]))
           await visit(client, random, Buffer.concat(frames))
+          totals.connections++
+          totals.silent += Number(client.isSilent)
           totals.frames += frames.length
           totals.closed += Number(client.refusal !== undefined)
           totals.receivedBytes += client.receivedBytes
@@ -49,6 +53,9 @@ export function fuzzLoad(corpus: Corpus, { countMax, from, seconds, seed }: Fuzz
         }),
       ),
     )
+    // such a run would pass without having tested a parser
+    if (totals.connections >= CONNECTIONS_AT_ONCE && 2 * totals.silent > totals.connections)
+      throw new Error(`the broker has not reacted to ${totals.silent} of ${totals.connections} connections`)
     const receivedKiB = Math.round(totals.receivedBytes / 1024)
     run.outcomes.push(
       `${totals.frames} frames, ${totals.closed} closed by the broker, ${receivedKiB} KiB received`,
@@ -66,15 +73,15 @@ async function startReaders(run: LoadRun): Promise<void> {
   await third.subscribe([SHARED_QUEUE])
 }
 
-/** Writes the bytes in two parts, and waits until the broker closes the connection or is silent. */
+/** Writes the bytes in two parts, and waits until the broker closes the connection or has no more to send. */
 async function visit(client: FuzzedSocket, random: Random, bytes: Buffer): Promise<void> {
   const cut = below(random, bytes.length + 1)
-  for (const part of [bytes.subarray(0, cut), bytes.subarray(cut)]) {
-    client.write(part)
-    for (let round = 0, before = -1; round < ROUNDS_MAX && client.refusal === undefined; round++) {
-      if (client.receivedBytes === before) break
-      before = client.receivedBytes
-      await pause(SILENT_MS)
-    }
+  client.write(bytes.subarray(0, cut))
+  await pause(SILENT_MS)
+  client.write(bytes.subarray(cut))
+  for (let round = 0, before = -1; round < ROUNDS_MAX && client.refusal === undefined; round++) {
+    if (client.receivedBytes === before && !client.isSilent) break
+    before = client.receivedBytes
+    await pause(SILENT_MS)
   }
 }
