@@ -22,6 +22,13 @@ export interface Publication {
   readonly notes?: readonly number[] | undefined
 }
 
+interface Size {
+  readonly count: number
+  readonly bytes: number
+}
+
+const EMPTY: Size = { count: 0, bytes: 0 }
+
 interface Parts extends Omit<DeliveryParts, 'agenda' | 'source' | 'scope'> {
   readonly store: MessageStore
   readonly dispatchers: Dispatchers
@@ -36,6 +43,9 @@ export class Publisher {
   readonly #parts: Parts
   readonly #body = new Packer()
   readonly #targets = new Targets()
+  /** Messages of the entry `#expiredEntry` that have expired on arrival. They are still ready, but take no room. */
+  readonly #expired = new Map<Queue, Size>()
+  #expiredEntry = -1
   /** The number of `moving` calls under way. */
   #depth = 0
   /** The entry of the last `check`. */
@@ -194,7 +204,8 @@ export class Publisher {
         continue
       }
       const list = queue.listAt(rulesOf(queue).levelOf(message.priority, message.lacksPriority))
-      dispatchers.find(queue)?.cursorOf(list).added(message.bodyBytes)
+      this.#noteExpired(queue, message)
+      dispatchers.arrived(queue, list, message)
       edits.add(queue, list, id, message)
       queue.published++
       totals.published++
@@ -215,12 +226,34 @@ export class Publisher {
   isFull(queue: Queue, message: QueueMessage): boolean {
     const { bytesMax, countMax, mayOvershoot, overflow } = this.#parts.rulesOf(queue)
     if (overflow === 'dropOldest' || !this.#hasLimits) return false
+    const { bytes, count } = this.#waitingIn(queue)
+    if (mayOvershoot) return count > countMax || bytes > bytesMax
+    return Math.max(count, 0) >= countMax || bytes + message.bodyBytes > bytesMax
+  }
+
+  /** Messages that only wait for their commit do not fill the queue. The count is negative if consumers want more. */
+  #waitingIn(queue: Queue): Size {
     const dispatcher = this.#parts.dispatchers.find(queue)
     const { ready, readyBytes } = statusOf(queue, dispatcher)
-    // messages that only wait for their commit do not fill the queue
-    const count = Math.max(ready - (dispatcher?.consumers.credit ?? 0), 0)
-    const bytes = count === 0 ? 0 : (readyBytes * count) / ready
-    if (mayOvershoot) return count > countMax || bytes > bytesMax
-    return count >= countMax || bytes + message.bodyBytes > bytesMax
+    const expired = this.#expiredIn(queue)
+    const count = ready - expired.count - (dispatcher?.consumers.credit ?? 0)
+    return { count, bytes: count <= 0 ? 0 : ((readyBytes - expired.bytes) * count) / (ready - expired.count) }
+  }
+
+  #noteExpired(queue: Queue, { bodyBytes, ttlMs }: QueueMessage): void {
+    const rules = this.#parts.rulesOf(queue)
+    if (rules.overflow === 'dropOldest' || rules.expires === false || (ttlMs !== 0 && rules.ttlMs !== 0))
+      return
+    // only the head of a queue expires
+    if (this.#waitingIn(queue).count !== 0) return
+    const { bytes, count } = this.#expiredIn(queue)
+    this.#expired.set(queue, { count: count + 1, bytes: bytes + bodyBytes })
+  }
+
+  #expiredIn(queue: Queue): Size {
+    const { entryNumber } = this.#parts.journal
+    if (this.#expiredEntry !== entryNumber && this.#expired.size > 0) this.#expired.clear()
+    this.#expiredEntry = entryNumber
+    return this.#expired.get(queue) ?? EMPTY
   }
 }

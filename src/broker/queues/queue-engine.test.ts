@@ -107,6 +107,32 @@ describe('QueueEngine', () => {
       }
     })
 
+  for (const [what, rules, credit, delivered, kept, dead] of [
+    ['delivers', { servesOnArrival: true }, 2, 'ab', 'cde', []],
+    ['expires', { ttlMs: 0, countMax: 1 }, 0, '', '', [...'abcde'].map((body) => `${body}:expired`)],
+    ['drops', { countMax: 1 }, 0, '', 'd', [...'bcae'].map((body) => `${body}:overflow`)],
+    ['drops by size', { bytesMax: 2 }, 0, '', 'ad', [...'cbe'].map((body) => `${body}:overflow`)],
+  ] as const)
+    it(`${what} as if the messages of a commit with priorities came one by one`, async () => {
+      const f = new QueuesFixture()
+      f.queue('q', { ...rules, levelOf: (priority) => priority, hasDeadLetters: true })
+      const receiver = credit > 0 ? await f.consume('q', credit) : undefined
+      for (const [at, priority] of [0, 1, 2, 0, 1].entries()) f.publish('q', 'abcde'.charAt(at), { priority })
+      const left = (await f.bodies('q')).sort()
+      assert.deepEqual([receiver?.bodies ?? [], left], [[...delivered], [...kept]])
+      assert.deepEqual(await f.bodies('dead'), dead)
+    })
+
+  it('has room for the messages after those that expire on arrival', async () => {
+    for (const limit of [{ countMax: 2 }, { bytesMax: 2 }]) {
+      const f = new QueuesFixture()
+      f.queue('q', { ...limit, overflow: 'refuse', hasDeadLetters: true })
+      const taken = [0, 0, 0, -1, 0, -1].flatMap((ttlMs) => f.publish('q', 'a', { ttlMs }))
+      assert.equal(taken.indexOf(false), 5)
+      assert.deepEqual([await f.bodies('dead'), f.publish('q', 'b')], [Array(3).fill('a:expired'), [false]])
+    }
+  })
+
   it('counts returns across restarts', async () => {
     const f = new QueuesFixture()
     f.queue('q', { countsReturns: true, returnsMax: 2, hasDeadLetters: true })

@@ -22,6 +22,7 @@ export class EffectiveRules implements QueueRules {
   readonly overflow: QueueRules['overflow'] = 'dropOldest'
   readonly mayOvershoot: boolean
   readonly overtakesMax: number
+  readonly servesOnArrival: boolean
   readonly singleConsumer: QueueRules['singleConsumer']
   readonly countsReturns: boolean
   readonly flagsOnlyReturns: boolean
@@ -54,6 +55,7 @@ export class EffectiveRules implements QueueRules {
     if (settings.overflow === 'reject-publish-dlx' && !isQuorum) this.overflow = 'refuseAsDeadLetter'
     this.mayOvershoot = isQuorum
     this.overtakesMax = isQuorum ? QUORUM.overtakesMax : NO_LIMIT
+    this.servesOnArrival = jms === undefined
     if (settings['single-active-consumer']) this.singleConsumer = isQuorum ? 'highest' : 'oldest'
     this.flagsOnlyReturns = jms !== undefined
     this.countsReturns = isQuorum || this.flagsOnlyReturns

@@ -3,6 +3,7 @@ import type { QueueMessage } from '../model/queue-message.ts'
 import type { DeathReason, QueueRules } from '../model/queue-rules.ts'
 import type { Receiver, Taker } from '../model/receiver.ts'
 import { idsOf } from '../model/runs.ts'
+import { Arrivals } from './arrivals.ts'
 import type { Browser } from './browser.ts'
 import { Consumers } from './consumers.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
@@ -27,6 +28,7 @@ export class Dispatcher {
   readonly #parts: DeliveryParts
   readonly #removals: Removals
   #selection: Selection | undefined
+  #arrivals: Arrivals | undefined
   /** The calls of `whenDry`, each with the next message id at its time. */
   #dryCalls: Map<Receiver, { readonly callback: () => void; readonly end: number }> | undefined
   #deliveredCount = 0
@@ -68,6 +70,14 @@ export class Dispatcher {
     this.cursors.push(cursor)
     this.cursors.sort((one, other) => other.list.level - one.list.level)
     return cursor
+  }
+
+  /** Called before a list gets a new message. */
+  arrived(list: MessageList, message: QueueMessage): void {
+    this.cursorOf(list).added(message.bodyBytes)
+    if (this.cursors.length === 1 || !this.#isOverLimit(this.#parts.rulesOf(this.queue))) return
+    this.#arrivals ??= new Arrivals()
+    this.#arrivals.add(message)
   }
 
   add(consumer: Receiver): void {
@@ -120,7 +130,8 @@ export class Dispatcher {
     }
     if (consumer) return this.#offer(cursor, consumer, nowMs)
     const mayKill = !this.#removals.isCongested
-    if (mayKill && this.#isOverLimit(rules)) return this.#killHead(cursor, 'overflow', nowMs)
+    if (mayKill && this.#isOverLimit(rules)) return this.#drop(rules, cursor, nowMs)
+    this.#arrivals = undefined
     if (this.takers.length > 0) return this.#offer(cursor, undefined, nowMs)
     return mayKill && this.#expire(rules, nowMs)
   }
@@ -207,7 +218,22 @@ export class Dispatcher {
     return this.#selection && consumer ? this.#selection.headOf(cursor, consumer) : cursor.head
   }
 
-  #nextCursor({ overtakesMax }: QueueRules, consumer: Receiver | undefined): QueueCursor | undefined {
+  /** The cursor with the oldest message that can be read. */
+  get #oldest(): QueueCursor | undefined {
+    let oldest: QueueCursor | undefined
+    for (const cursor of this.cursors)
+      if (cursor.head < (oldest?.head ?? this.#parts.journal.readableEnd)) oldest = cursor
+    return oldest
+  }
+
+  #nextCursor(
+    { overtakesMax, servesOnArrival }: QueueRules,
+    consumer: Receiver | undefined,
+  ): QueueCursor | undefined {
+    if (servesOnArrival && consumer && this.#isFlowing && !this.#selection && this.cursors.length > 1) {
+      const oldest = this.#oldest
+      if (oldest && oldest.head >= oldest.position) return oldest
+    }
     let highest: QueueCursor | undefined
     for (const cursor of this.cursors) {
       if (this.#headOf(cursor, consumer) >= this.#parts.journal.readableEnd) continue
@@ -283,11 +309,21 @@ export class Dispatcher {
   }
 
   #expire(rules: QueueRules, nowMs: number): boolean {
-    for (const cursor of this.cursors) {
-      const isChecked = mayExpire(rules, cursor.list) && cursor.head < this.#parts.journal.readableEnd
-      if (isChecked && this.#killHead(cursor, 'expired', nowMs)) return true
-    }
-    return false
+    return this.cursors
+      .filter((cursor) => mayExpire(rules, cursor.list) && cursor.head < this.#parts.journal.readableEnd)
+      .sort((one, other) => one.head - other.head)
+      .some((cursor) => this.#killHead(cursor, 'expired', nowMs))
+  }
+
+  #drop(rules: QueueRules, next: QueueCursor, nowMs: number): boolean {
+    if (this.#expire(rules, nowMs)) return true
+    const end =
+      this.#arrivals?.overflowEnd(rules, this.readyCount, this.readyBytes) ?? Number.POSITIVE_INFINITY
+    const earlier =
+      next.head < end
+        ? next
+        : this.cursors.find(({ head }) => head < Math.min(end, this.#parts.journal.readableEnd))
+    return this.#killHead(earlier ?? next, 'overflow', nowMs)
   }
 
   /** For `expired`, the head must be due. */

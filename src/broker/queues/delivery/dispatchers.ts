@@ -1,13 +1,14 @@
 import type { Clock } from '../../../base/host.ts'
 import { STEPS_PER_READING } from '../../../base/work-slices.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
-import type { Queue } from '../model/queue.ts'
+import type { MessageList, Queue } from '../model/queue.ts'
+import type { QueueMessage } from '../model/queue-message.ts'
 import type { Receiver, Subscription, Taker } from '../model/receiver.ts'
 import { Agenda } from './agenda.ts'
 import { Browser } from './browser.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { Dispatcher } from './dispatcher.ts'
-import { mayDie } from './expiry.ts'
+import { mayDie, mayOverflow } from './expiry.ts'
 import { MessageSource } from './message-source.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
@@ -41,6 +42,13 @@ export class Dispatchers {
 
   find(queue: Queue): Dispatcher | undefined {
     return this.#all.get(queue)
+  }
+
+  /** Called before a list gets a new message. */
+  arrived(queue: Queue, list: MessageList, message: QueueMessage): void {
+    const needsOrder = mayOverflow(this.#parts.rulesOf(queue)) && queue.lists().length > 1
+    const dispatcher = needsOrder ? this.#open(queue) : this.#all.get(queue)
+    dispatcher?.arrived(list, message)
   }
 
   subscribe(queue: Queue, receiver: Receiver): Subscription {

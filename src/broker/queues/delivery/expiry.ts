@@ -13,9 +13,11 @@ export function expiryOf(rules: QueueRules, cursor: QueueCursor, message: QueueM
 
 /** Whether messages can leave a list without a consumer. */
 export function mayDie(rules: QueueRules, list: MessageList): boolean {
-  const isLimited =
-    rules.overflow === 'dropOldest' && Number.isFinite(Math.min(rules.countMax, rules.bytesMax))
-  return list.count > 0 && (isLimited || mayExpire(rules, list))
+  return list.count > 0 && (mayOverflow(rules) || mayExpire(rules, list))
+}
+
+export function mayOverflow({ bytesMax, countMax, overflow }: QueueRules): boolean {
+  return overflow === 'dropOldest' && Number.isFinite(Math.min(countMax, bytesMax))
 }
 
 export function mayExpire({ expires, ttlMs }: QueueRules, list: MessageList): boolean {

@@ -19,6 +19,8 @@ export interface QueueRules {
   levelOf(priority: number, lacksPriority?: boolean): number
   /** After so many messages of a higher list, a waiting lower list delivers one. */
   readonly overtakesMax: number
+  /** Whether a waiting consumer gets new messages in the order of their arrival, also those of one commit. */
+  readonly servesOnArrival?: boolean
   /** Whether only one consumer gets messages: the oldest one, or the oldest one with the highest priority. */
   readonly singleConsumer: 'oldest' | 'highest' | undefined
   /** Whether `Delivery.returnCount` is kept. */
