@@ -130,6 +130,86 @@ describe('definitions', () => {
       'ann POST exchanges/%2F/amq.topic/publish {"routing_key":"b","payload":"","payload_encoding":"string"}',
     )
   })
+
+  it('are reported with their first problems and a count', async (t) => {
+    const { api } = await amqpSite(t)
+    const queues = times(1000, (n) => ({ vhost: 'missing', name: `q${n}` }))
+    const { problems, reason } = await api.expect<DefinitionsReport & { reason: string }>(
+      400,
+      'guest POST definitions',
+      { queues, bindings: [{}] },
+    )
+    assert.equal(problems.length, 102)
+    assert.deepEqual(problems[100], {
+      item: 'further queues',
+      reason: '900 are not listed',
+      isFailure: true,
+      count: 900,
+    })
+    assert.match(reason, /and 991 more$/)
+  })
+
+  it('are refused before any change if the file or its new state is too large for the memory', async (t) => {
+    const { api, system } = await amqpSite(t, { memoryBytesMax: '256MiB' })
+    const { memory } = system.broker ?? assert.fail()
+    const queue = { vhost: '/', name: 'q', durable: true }
+    const refused = async (file: object): Promise<void> =>
+      assert.match(
+        JSON.stringify(await api.expect(400, 'guest POST definitions', file)),
+        /^{"error[^}]*memoryBytesMax[^}]*}$/,
+      )
+    await refused({ queues: [queue], bindings: times(800_000, () => ({})) })
+    await refused({ queues: [queue], vhosts: times(6000, (n) => ({ name: `v${n}` })) })
+    await api.expect(404, 'guest GET vhosts/v0')
+    await api.expect(404, 'guest GET queues/%2F/q')
+
+    const binding = { vhost: '/', source: 'amq.topic', destination: 'q', destination_type: 'queue' }
+    const file = {
+      users: [{ name: 'ann', password: 'a' }],
+      permissions: [permissionOf('ann')],
+      queues: [queue],
+      bindings: [binding],
+    }
+    await api.expect(200, 'guest POST definitions', file)
+    const { definitions, users } = memory.usage()
+    assert.ok(definitions < 100_000 && users > 3000, `${definitions} and ${users} bytes`)
+    memory.track({ topics: () => memory.limitBytes })
+    await api.expect(200, 'guest POST definitions', file)
+    await refused({ ...file, bindings: [{ ...binding, routing_key: 'new' }] })
+    assert.match(
+      JSON.stringify(await api.expect(400, 'guest PUT users/bob {"password":"b","tags":""}')),
+      /more users/,
+    )
+    await api.expect(204, 'guest PUT users/ann {"password":"b","tags":""}')
+    await api.expect(204, 'guest DELETE users/ann')
+    assert.ok(memory.usage().users < users - 1500)
+  })
+
+  it('are refused before any change if they have more users than usersMax', async (t) => {
+    const { api } = await amqpSite(t, { usersMax: '41' })
+    const users = times(41, (n) => ({ name: `u${n}`, password: 'p' }))
+    // guest becomes a stored user too
+    const refusal = await api.expect(400, 'guest POST definitions', { vhosts: [{ name: 'v' }], users })
+    assert.match(JSON.stringify(refusal), /42 users, but at most 41 .*usersMax/)
+    await api.expect(404, 'guest GET vhosts/v')
+    const file = {
+      users: users.slice(1),
+      permissions: users
+        .slice(1)
+        .map(({ name }) => permissionOf(name))
+        .reverse(),
+    }
+    for (let round = 0; round < 2; round++) {
+      const { taken } = await api.expect<DefinitionsReport>(200, 'guest POST definitions', file)
+      assert.deepEqual(taken, { users: 40, permissions: 40 })
+    }
+    await api.expect(200, 'guest GET permissions/%2F/u40')
+    await api.expect(400, 'guest PUT users/late {"password":"p","tags":""}')
+    await assert.rejects(
+      amqpSite(t, { amqpDefinitionsFile: DEFINITIONS_PATH, usersMax: '2' }),
+      /has 3 users.*usersMax/,
+    )
+  })
 })
 
 describe('ternmq import from a management API', () => {
@@ -236,83 +316,17 @@ describe('ternmq import from a management API', () => {
     ])
   })
 
-  it('are reported with their first problems and a count', async (t) => {
-    const { api } = await amqpSite(t)
-    const queues = times(1000, (n) => ({ vhost: 'missing', name: `q${n}` }))
-    const { problems, reason } = await api.expect<DefinitionsReport & { reason: string }>(
-      400,
-      'guest POST definitions',
-      { queues, bindings: [{}] },
-    )
-    assert.equal(problems.length, 102)
-    assert.deepEqual(problems[100], {
-      item: 'further queues',
-      reason: '900 are not listed',
-      isFailure: true,
-      count: 900,
-    })
-    assert.match(reason, /and 991 more$/)
-  })
-
-  it('are refused before any change if the file or its new state is too large for the memory', async (t) => {
-    const { api, system } = await amqpSite(t, { memoryBytesMax: '256MiB' })
-    const { memory } = system.broker ?? assert.fail()
-    const queue = { vhost: '/', name: 'q', durable: true }
-    const refused = async (file: object): Promise<void> =>
-      assert.match(
-        JSON.stringify(await api.expect(400, 'guest POST definitions', file)),
-        /^{"error[^}]*memoryBytesMax[^}]*}$/,
-      )
-    await refused({ queues: [queue], bindings: times(800_000, () => ({})) })
-    await refused({ queues: [queue], vhosts: times(6000, (n) => ({ name: `v${n}` })) })
-    await api.expect(404, 'guest GET vhosts/v0')
-    await api.expect(404, 'guest GET queues/%2F/q')
-
-    const binding = { vhost: '/', source: 'amq.topic', destination: 'q', destination_type: 'queue' }
-    const file = {
-      users: [{ name: 'ann', password: 'a' }],
-      permissions: [permissionOf('ann')],
-      queues: [queue],
-      bindings: [binding],
-    }
-    await api.expect(200, 'guest POST definitions', file)
-    const { definitions, users } = memory.usage()
-    assert.ok(definitions < 100_000 && users > 3000, `${definitions} and ${users} bytes`)
-    memory.track({ topics: () => memory.limitBytes })
-    await api.expect(200, 'guest POST definitions', file)
-    await refused({ ...file, bindings: [{ ...binding, routing_key: 'new' }] })
-    assert.match(
-      JSON.stringify(await api.expect(400, 'guest PUT users/bob {"password":"b","tags":""}')),
-      /more users/,
-    )
-    await api.expect(204, 'guest PUT users/ann {"password":"b","tags":""}')
-    await api.expect(204, 'guest DELETE users/ann')
-    assert.ok(memory.usage().users < users - 1500)
-  })
-
-  it('are refused before any change if they have more users than usersMax', async (t) => {
-    const { api } = await amqpSite(t, { usersMax: '41' })
-    const users = times(41, (n) => ({ name: `u${n}`, password: 'p' }))
-    // guest becomes a stored user too
-    const refusal = await api.expect(400, 'guest POST definitions', { vhosts: [{ name: 'v' }], users })
-    assert.match(JSON.stringify(refusal), /42 users, but at most 41 .*usersMax/)
-    await api.expect(404, 'guest GET vhosts/v')
-    const file = {
-      users: users.slice(1),
-      permissions: users
-        .slice(1)
-        .map(({ name }) => permissionOf(name))
-        .reverse(),
-    }
-    for (let round = 0; round < 2; round++) {
-      const { taken } = await api.expect<DefinitionsReport>(200, 'guest POST definitions', file)
-      assert.deepEqual(taken, { users: 40, permissions: 40 })
-    }
-    await api.expect(200, 'guest GET permissions/%2F/u40')
-    await api.expect(400, 'guest PUT users/late {"password":"p","tags":""}')
-    await assert.rejects(
-      amqpSite(t, { amqpDefinitionsFile: DEFINITIONS_PATH, usersMax: '2' }),
-      /has 3 users.*usersMax/,
-    )
+  it('moves no message if the report does not list all queues that were not taken', async (t) => {
+    const [source, target] = [await amqpSite(t), await amqpSite(t)]
+    const queuesOf = (durable: boolean) => times(101, (n) => ({ vhost: '/', name: `q${1000 + n}`, durable }))
+    await source.api.expect(204, 'guest POST definitions', { queues: queuesOf(true) })
+    await target.api.expect(204, 'guest POST definitions', { queues: queuesOf(false) })
+    const from = await source.channel()
+    await from.assertQueue('other')
+    from.sendToQueue('other', Buffer.from('a'))
+    await from.waitForConfirms()
+    const { out } = await new TestCli().run('import', source.api.url, '--api', target.api.url, '--take')
+    assert.match(out, /further queues.*'other'[^:]*: its definition can be among those not taken/s)
+    assert.ok(await from.get('other'))
   })
 })
