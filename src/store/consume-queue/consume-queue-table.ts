@@ -148,6 +148,7 @@ export class ConsumeQueueTable {
     const queues = this.#topics.get(topic)
     const known = queues?.queues[queueId]
     if (known) return this.queue(queues, queueId)
+    if (!isFolderName(topic)) return undefined
     const stat = this.folders.access(topic, queueId, () =>
       this.#disk.statSync(this.folders.dirOf(topic, queueId)),
     )

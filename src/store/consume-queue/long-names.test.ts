@@ -61,3 +61,13 @@ describe('topics whose names are too long for a folder', () => {
     await test.store.close()
   })
 })
+
+describe('a name that no folder can have', () => {
+  it('has no queue, and is not looked up on the disk', (t) => {
+    const disk = new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) })
+    const { store } = opened(disk)
+    const stat = t.mock.method(disk, 'statSync')
+    for (const topic of ['a\0b', '..', '../a']) assert.equal(store.queues.existing(topic, 0), undefined)
+    assert.equal(stat.mock.callCount(), 0)
+  })
+})

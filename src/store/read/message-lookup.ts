@@ -4,7 +4,6 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { isFolderName } from '../consume-queue/queue-folders.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
 import type { BatchCache } from './batch-cache.ts'
 import { batchHeadsBefore } from './batch-heads.ts'
@@ -141,7 +140,7 @@ export class MessageLookup {
     const { deletedEnd, lookup, queues } = this.#parts
     const { physicalOffset, queueId, queueOffset, count, topic } = this.#scanned(stored)
     if (lookup.hasLeftLog(physicalOffset) || physicalOffset < deletedEnd(topic)) return true
-    const queue = isFolderName(topic) ? queues.existing(topic, queueId) : undefined
+    const queue = queues.existing(topic, queueId)
     // the start of a queue can be within a batch
     return queue?.logEntry(queueOffset + count - 1)?.physicalOffset === physicalOffset
   }
