@@ -15,7 +15,7 @@ export interface FuzzPlan {
   readonly seconds: number
 }
 
-const CONNECTIONS_AT_ONCE = 100
+const CONNECTIONS_AT_ONCE = 50
 const SILENT_MS = 40
 const ROUNDS_MAX = 25
 
@@ -36,12 +36,16 @@ export function fuzzLoad(corpus: Corpus, { countMax, from, seconds, seed }: Fuzz
   return async (run) => {
     await startReaders(run)
     const totals = { connections: 0, silent: 0, frames: 0, closed: 0, receivedBytes: 0 }
-    await run.grow('connections', { countMax, batch: CONNECTIONS_AT_ONCE, seconds }, (numbers) =>
-      Promise.all(
-        numbers.map(async (number) => {
+    await run.grow('connections', { countMax, batch: CONNECTIONS_AT_ONCE, seconds }, async (numbers) => {
+      const clients = numbers.map((number) => ({
+        number,
+        client: run.keep(new FuzzedSocket(run.ports[corpus.port])),
+      }))
+      await untilAccepted(run.ports[corpus.port])
+      await Promise.all(
+        clients.map(async ({ client, number }) => {
           const random = new SeededRandom(`${seed} ${from + number}`)
           const frames = changedFrames(corpus, random)
-          const client = run.keep(new FuzzedSocket(run.ports[corpus.port]))
           await visit(client, random, Buffer.concat(frames))
           totals.connections++
           totals.silent += Number(client.isSilent)
@@ -51,8 +55,8 @@ export function fuzzLoad(corpus: Corpus, { countMax, from, seconds, seed }: Fuzz
           run.drop(client)
           if (!run.isAlive) throw new Error(`the broker has ended near connection ${from + number}`)
         }),
-      ),
-    )
+      )
+    })
     // such a run would pass without having tested a parser
     if (totals.connections >= CONNECTIONS_AT_ONCE && 2 * totals.silent > totals.connections)
       throw new Error(`the broker has not reacted to ${totals.silent} of ${totals.connections} connections`)
@@ -71,6 +75,12 @@ async function startReaders(run: LoadRun): Promise<void> {
   await first.call('basic.consume', { queue: SHARED_QUEUE, noAck: true })
   await second.call('SUBSCRIBE', [{ id: 1, destination: `/queue/${SHARED_QUEUE}` }])
   await third.subscribe([SHARED_QUEUE])
+}
+
+/** Waits until the broker has accepted the earlier connections. On a busy machine it would fall further and further behind. */
+async function untilAccepted(port: number): Promise<void> {
+  const { socket } = new FuzzedSocket(port)
+  await new Promise((resolve) => socket.end().once('close', resolve))
 }
 
 /** Writes the bytes in two parts, and waits until the broker closes the connection or has no more to send. */
