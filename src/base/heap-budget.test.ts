@@ -55,6 +55,26 @@ describe('HeapBudget', () => {
     assert.ok(fill('topics') > 0.5 * LIMIT)
   })
 
+  it('leaves room for consumers beside a full backlog and full state', () => {
+    const { budget, fill, hold } = setUp()
+    hold('backlog')
+    fill('sessions', { isTransient: true })
+    assert.ok(hold('consumers').bytes > 0.1 * LIMIT)
+    assert.equal(budget.hasRoom('backlog', 0), false)
+  })
+
+  it('keeps room for the other kinds of the client that has used up the transient part', () => {
+    const { fill } = setUp(1.4 * LIMIT)
+    fill('sessions', { isTransient: true })
+    assert.ok(fill('topics', { isTransient: true }) > 0.5 * MIB)
+  })
+
+  it('grants transient state if the heap of a large store is measured after it has loaded', () => {
+    const { budget, fill } = setUp(1.4 * LIMIT)
+    budget.measured(2 * LIMIT)
+    assert.ok(fill('sessions', { isTransient: true }) > 0.04 * LIMIT)
+  })
+
   it('counts the heap that no estimate explains', () => {
     const { budget, fill } = setUp(10 * MIB)
     budget.measured(122 * MIB)

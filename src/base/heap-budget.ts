@@ -58,11 +58,12 @@ export class HeapBudget {
   refusedCount = 0
   readonly #estimates = new Set<{ readonly kind: MemoryKind; readonly bytes: () => number }>()
   readonly #traffic = zeros()
-  /** What each user has added since less than half of the limit was used. */
-  readonly #added = new Map<string | undefined, number>()
+  /** What each user has added of each kind since less than half of the limit was used. */
+  readonly #added = new Map<string, number>()
   #trafficBytes = 0
   #otherBytes = 0
   #loadedBytes: number | undefined
+  #isGranting = false
 
   constructor(limitBytes: number = Number.MAX_SAFE_INTEGER) {
     this.limitBytes = limitBytes
@@ -78,6 +79,11 @@ export class HeapBudget {
     const stateBytes = this.#stateBytes()
     const usedBytes = Math.max(stateBytes / STORED_PART, stateBytes + this.#trafficBytes)
     return Math.round((100 * usedBytes) / this.limitBytes)
+  }
+
+  /** Whether state that nobody asks for item by item should stop growing. */
+  get isScarce(): boolean {
+    return this.percent >= 85
   }
 
   get hasLoaded(): boolean {
@@ -101,7 +107,7 @@ export class HeapBudget {
 
   /** Called when a broker has loaded its state, and has no clients yet. */
   loaded(): void {
-    this.#loadedBytes = this.#stateBytes()
+    this.#loadedBytes = this.#stateBytes() - this.#otherBytes
   }
 
   /** Called with the size of the heap after a full garbage collection. */
@@ -111,22 +117,10 @@ export class HeapBudget {
   }
 
   /** Whether the state may grow by this much. If so, that counts for the user. */
-  admits(kind: MemoryKind, bytes: number, { isTransient, user }: Requester = {}): boolean {
-    const { limitBytes } = this
-    const stateBytes = this.#stateBytes() + bytes
-    if (2 * (stateBytes + this.#trafficBytes) <= limitBytes) {
-      if (this.#added.size > 0) this.#added.clear()
-      return true
-    }
-    const storedMax = Math.min(limitBytes * STORED_PART, limitBytes - this.#trafficBytes)
-    const bytesMax = isTransient
-      ? Math.max(storedMax, this.#loadedBytes ?? 0) + limitBytes * TRANSIENT_PART
-      : storedMax - this.usage()[kind] * RESERVE_PART
-    const addedBytes = (this.#added.get(user) ?? 0) + bytes
-    const isAdmitted = stateBytes + this.#reserveOf(addedBytes) <= bytesMax
-    if (isAdmitted) this.#added.set(user, addedBytes)
-    else this.refusedCount++
-    return isAdmitted
+  admits(kind: MemoryKind, bytes: number, requester: Requester = {}): boolean {
+    const addedBytes = this.#addedWith(kind, bytes, requester)
+    if (addedBytes) this.#added.set(keyOf(kind, requester), addedBytes)
+    return addedBytes !== undefined
   }
 
   /** Like `admits`. @throws MqError outOfMemory */
@@ -136,10 +130,19 @@ export class HeapBudget {
 
   /** Asks for the sum of several later calls of `admit`, and counts nothing. @throws MqError outOfMemory */
   foresee(kind: MemoryKind, bytes: number, requester: Requester = {}): void {
-    const addedBytes = this.#added.get(requester.user) ?? 0
     // the reserve of the kind grows with it
-    this.admit(kind, bytes * (1 + RESERVE_PART), requester)
-    if (this.#added.has(requester.user)) this.#added.set(requester.user, addedBytes)
+    if (this.#addedWith(kind, bytes * (1 + RESERVE_PART), requester) === undefined) throw outOfMemory(kind)
+  }
+
+  /** Asks once for a change of several steps, so that none of them is refused. @throws MqError outOfMemory */
+  granting<Result>(kind: MemoryKind, bytes: number, requester: Requester, change: () => Result): Result {
+    this.admit(kind, bytes, requester)
+    this.#isGranting = true
+    try {
+      return change()
+    } finally {
+      this.#isGranting = false
+    }
   }
 
   /** Counts traffic that was added, or with a negative number, has ended. */
@@ -154,9 +157,32 @@ export class HeapBudget {
     const trafficBytes = this.#trafficBytes + addedBytes
     // the part for traffic, less the largest reserves
     if (trafficBytes * 10 <= limitBytes) return true
-    const stateBytes = Math.min(this.#stateBytes(), limitBytes * STORED_PART)
+    // the backlog must leave room for the consumers that drain it, so for them it is stored state
+    const backlogBytes = kind === 'backlog' ? 0 : this.#traffic.backlog
+    const stateBytes = Math.min(this.#stateBytes() + backlogBytes, limitBytes * STORED_PART) - backlogBytes
     const reserveBytes = this.#traffic[kind] * RESERVE_PART + this.#reserveOf(ownBytes)
     return stateBytes + trafficBytes + reserveBytes <= limitBytes
+  }
+
+  /** @returns what the user would have added; 0 while there is much room, undefined for a refusal */
+  #addedWith(kind: MemoryKind, bytes: number, requester: Requester): number | undefined {
+    if (this.#isGranting) return 0
+    const { limitBytes } = this
+    const stateBytes = this.#stateBytes() + bytes
+    if (2 * (stateBytes + this.#trafficBytes) <= limitBytes) {
+      if (this.#added.size > 0) this.#added.clear()
+      return 0
+    }
+    const kindBytes = this.usage()[kind]
+    const storedMax = Math.min(limitBytes * STORED_PART, limitBytes - this.#trafficBytes)
+    const bytesMax = requester.isTransient
+      ? Math.max(storedMax, (this.#loadedBytes ?? 0) + this.#otherBytes) + limitBytes * TRANSIENT_PART
+      : storedMax - kindBytes * RESERVE_PART
+    // what has been deleted since no longer counts
+    const addedBytes = Math.min(this.#added.get(keyOf(kind, requester)) ?? 0, kindBytes) + bytes
+    if (stateBytes + this.#reserveOf(addedBytes) <= bytesMax) return addedBytes
+    this.refusedCount++
+    return undefined
   }
 
   /** It rises quickly at first, so that a client with a hundred items gets room that one with thousands does not. */
@@ -222,6 +248,10 @@ export function outOfMemory(kind: MemoryKind): MqError {
 export function lackOfMemory(kind: MemoryKind): string {
   const what = { backlog: 'waiting messages', retained: 'retained messages' }[kind as string] ?? kind
   return `the broker has no memory for more ${what} (setting memoryBytesMax). ternmq broker summary shows what uses it`
+}
+
+function keyOf(kind: MemoryKind, { user = '' }: Requester): string {
+  return `${kind} ${user}`
 }
 
 function zeros(): Record<MemoryKind, number> {

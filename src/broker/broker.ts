@@ -259,7 +259,7 @@ export class Broker extends Lifecycle {
         hasPopped: (group, topic) => this.pops.hasPopped(group, topic),
         isLite: (group, topic) => this.lite.isBound(group, topic),
       }),
-      transactionDiversion(settings, topics, this.memory),
+      transactionDiversion(settings, topics, this.transactions),
       delayDiversion(store, topics),
       timerDiversion(settings, store, topics),
     ]

@@ -130,6 +130,28 @@ describe('the memory budget with AMQP clients', () => {
 })
 
 describe('the memory budget with STOMP clients', () => {
+  it('keeps a durable subscription whose replacement is refused', async (t) => {
+    const stomp = await TestStomp.open(t, SMALL)
+    const subscribe = async (headers: object) => {
+      const client = await stomp.connect({ 'client-id': 'c' })
+      client.send('SUBSCRIBE', {
+        id: 1,
+        destination: '/topic/t',
+        'activemq.subscriptionName': 'd',
+        ...headers,
+      })
+      await stomp.pass(1)
+      return client
+    }
+    await stomp.leave(await subscribe({}))
+    const sender = await stomp.connect()
+    sender.publish('/topic/t', ['kept'], { persistent: 'true' })
+    await stomp.pass(1)
+    stomp.budget.memory.heap.track({ other: () => LIMIT })
+    assert.match((await subscribe({ selector: 'a = 1' })).text, /memoryBytesMax/)
+    assert.deepEqual((await subscribe({})).take(), ['kept'])
+  })
+
   it('pauses deliveries, and refuses a large transaction', async (t) => {
     const stomp = await TestStomp.open(t, SMALL)
     const sender = await stomp.connect()
@@ -184,6 +206,23 @@ describe('the memory budget with MQTT clients', () => {
     await mqtt.subscriber('other', { clientId: 'new', ...STORED })
   })
 
+  it('drops only the copy of a slow subscriber if QoS 0 meets a full backlog', async (t) => {
+    const mqtt = await TestMqtt.open(t, { memory: { objectBytes: 60_000 } })
+    for (const filter of ['t', 'gap']) {
+      const slow = await mqtt.connect({ properties: { receiveMaximum: 1 } })
+      slow.subscribe(filter, 1)
+    }
+    const sender = await mqtt.connect()
+    for (let round = 0; round < 6; round++, await mqtt.clock.advance(100))
+      for (const payload of numbers(500))
+        for (const topic of ['t', 'gap']) sender.publish({ topic, qos: 1, payload })
+    const healthy = await mqtt.subscriber('t')
+    mqtt.budget.memory.heap.count('connections', 60_000)
+    assert.ok(mqtt.test.broker.queues.isBlocked)
+    sender.publish({ topic: 't', payload: 'fresh' })
+    await mqtt.expect(healthy, 'publish t fresh')
+  })
+
   it('limits the messages in flight, and frees them with the connection', async (t) => {
     const mqtt = await TestMqtt.open(t, { memory: { objectBytes: 100_000 } })
     const [device, sender] = [await mqtt.subscriber('t'), await mqtt.connect()]
@@ -201,6 +240,17 @@ describe('the memory budget with MQTT clients', () => {
 })
 
 describe('the memory budget with topics and groups', () => {
+  it('renews the groups of a heartbeat beside one that is refused', async (t) => {
+    const { test } = await TestAmqp.open(t, SMALL)
+    const { clients, memory } = test.broker
+    test.consume('old', ['orders'], 1)
+    memory.track({ consumers: () => LIMIT })
+    await test.clock.advance(100_000)
+    assert.throws(() => test.consume('old', ['orders', 'more'], 1), { kind: 'outOfMemory' })
+    await test.clock.advance(100_000)
+    assert.ok(clients.consumerGroup('old')?.hasMember(1))
+  })
+
   it('refuses new ones, and frees their memory when they are deleted', async (t) => {
     const gateway = await TestAmqp.open(t, SMALL)
     const { broker } = gateway.test

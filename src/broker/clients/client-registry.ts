@@ -102,14 +102,32 @@ export class ClientRegistry {
     checkClientId(client.clientId)
     this.#renamed(this.#membershipOf(client.connectionId), client)
     let needsSubscriptions = false
+    let refusal: MqError | undefined
+    // what the client already has is renewed in any case
+    const refuse = (error: unknown): void => {
+      if (!(error instanceof MqError) || error.kind !== 'outOfMemory') throw error
+      refusal = error
+    }
     for (const consumer of data.consumers) {
       yield
       if (!mayConsume(consumer)) continue
       const isMember = this.#consumerGroups.get(consumer.groupName)?.hasMember(client.connectionId) === true
       if (data.withoutSub && !isMember) needsSubscriptions = true
-      yield* this.#consumes(client, consumer, nowMs, data.withoutSub)
+      try {
+        yield* this.#consumes(client, consumer, nowMs, data.withoutSub)
+      } catch (error) {
+        refuse(error)
+        if (isMember) yield* this.#consumes(client, consumer, nowMs, true)
+      }
     }
-    yield* forEachInSteps(data.producerGroups, (group) => this.#produces(group, client, nowMs))
+    yield* forEachInSteps(data.producerGroups, (group) => {
+      try {
+        this.#produces(group, client, nowMs)
+      } catch (error) {
+        refuse(error)
+      }
+    })
+    if (refusal) throw refusal
     return needsSubscriptions
   }
 

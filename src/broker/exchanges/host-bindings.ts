@@ -56,9 +56,9 @@ export class HostBindings {
     if (!queue) this.#exchanges.get(binding.destination)
     routingOf(source).checkBinding?.(binding)
     if (this.#state.graph.find(row)) return false
-    this.#admit(binding, actor)
     const requester = { user: actor.user, isTransient: queue?.shape.lifetime === 'connection' }
     this.#state.parts.memory.admit('bindings', bindingBytesOf(binding.key, row[4]), requester)
+    this.#admit(binding, actor)
     if (FILTER_ARGUMENTS.some((name) => name in binding.arguments)) this.#state.parts.useJms()
     this.#state.record(['+binding', row])
     return true

@@ -6,6 +6,9 @@ import { inertSettings } from './rules/inert-settings.ts'
 import { hasJmsSetting } from './rules/jms-rules.ts'
 import { checkPolicy } from './rules/policy-list.ts'
 
+/** A policy may grow by this much in a full broker too, so that an operator can add a limit to it. */
+const SMALL_CHANGE_BYTES = 1024
+
 /** Changes the policies or the operator policies of a virtual host. They apply to existing queues at once. */
 export class HostPolicies {
   readonly #state: HostState
@@ -31,8 +34,9 @@ export class HostPolicies {
     const policy = { name, pattern, applyTo, priority, definition }
     checkPolicy(this.#kind, policy)
     if (hasJmsSetting(definition)) this.#state.parts.useJms()
-    const isNew = !this.find(name)
-    if (isNew) this.#state.parts.memory.admit('definitions', policyBytesOf(policy))
+    const before = this.find(name)
+    const addedBytes = policyBytesOf(policy) - (before ? policyBytesOf(before) + SMALL_CHANGE_BYTES : 0)
+    if (addedBytes > 0) this.#state.parts.memory.admit('definitions', addedBytes)
     this.#state.record(['+policy', this.#kind, policy])
     this.#changed()
     const settings = inertSettings(definition)
@@ -41,7 +45,7 @@ export class HostPolicies {
         { vhost: this.#state.name, policy: name, settings },
         'some policy keys have no effect',
       )
-    return isNew
+    return !before
   }
 
   /** @returns whether it existed */

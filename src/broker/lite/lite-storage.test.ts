@@ -139,21 +139,21 @@ describe('the index of lite topics', () => {
   it('accepts messages again after the topic that has filled an LMQ is deleted [sweep]', async () => {
     const f = new LiteFixture(
       { commitLogFileBytes: 1 << 20 },
-      { heapBudget: new HeapBudget(75_000) },
+      { heapBudget: new HeapBudget(300_000) },
       { enableLmq: true },
     )
-    const put = (): void => f.put('x', { INNER_MULTI_DISPATCH: String(numbered('%LMQ%', 100)) })
+    const put = (): void => f.put('x', { INNER_MULTI_DISPATCH: String(numbered('%LMQ%', 400)) })
     f.declare({ 'message.type': 'NORMAL' })
-    for (let at = 0; at < 25; at++) {
-      put()
-      await f.pass(1000)
+    let count = 0
+    const fill = async () => {
+      for (; count <= 25; count++, await f.pass(1000)) put()
     }
-    assert.throws(put, { kind: 'notWritable' })
+    await assert.rejects(fill, { kind: 'notWritable' })
     f.test.broker.deletions.deleteTopic('chats')
     await f.declare({ 'message.type': 'NORMAL' }).pass(121_000)
     put()
     await f.pass(1)
-    assert.deepEqual(await f.texts('%LMQ%0', 25), ['x'])
+    assert.deepEqual(await f.texts('%LMQ%0', count), ['x'])
   })
 
   it('corrects the offset of a waiting pull before an expired lite topic begins again', async () => {

@@ -134,11 +134,11 @@ export class HeldPops<Waiting extends WaitingPop> {
     this.#wake(keyOf(line))
   }
 
-  /** Called when clients may pop from an ordered queue again. */
+  /** Called when clients may pop from a queue again. */
   freed(queue: GroupQueue): void {
     const topic = poppedTopicOf(queue.group, queue.topic)
-    this.wake({ ...queue, topic, isOrdered: true })
-    this.wake({ ...queue, topic, queueId: -1, isOrdered: true })
+    for (const isOrdered of [true, false])
+      for (const queueId of [queue.queueId, -1]) this.wake({ ...queue, topic, queueId, isOrdered })
   }
 
   /** Called when a request has found messages itself and no longer waits. */

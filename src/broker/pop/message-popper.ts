@@ -32,7 +32,7 @@ import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { ReadPermit } from '../view/read-permit.ts'
-import type { InFlight } from './check-points/in-flight.ts'
+import { FEW_HELD, type InFlight } from './check-points/in-flight.ts'
 import type { PopQueue } from './check-points/pop-queue.ts'
 import type { PopOrder } from './pop-order.ts'
 import { PopPlaces, type PopQuery } from './pop-places.ts'
@@ -41,9 +41,6 @@ import type { UnreadQueues } from './unread-queues.ts'
 
 /** Maximum number of messages per pop. */
 const COUNT_MAX = 32
-
-/** A group may hold so many messages of a queue, however little memory there is. */
-const FEW_HELD = 2 * COUNT_MAX
 
 /** A pop reads no further queue once it has this many bytes of messages. */
 const RESPONSE_BYTES_MAX = 256 * 1024
@@ -248,7 +245,7 @@ export class MessagePopper {
     const { memory, settings } = this.#parts
     const { enablePopMessageThreshold, popInflightMessageThreshold } = settings.pop
     if (enablePopMessageThreshold && heldCount >= popInflightMessageThreshold) return true
-    return heldCount >= FEW_HELD && !memory.admits('deliveries', 0)
+    return heldCount >= FEW_HELD && memory.isScarce
   }
 
   #takeFrom(pop: Pop, { topic, queueId }: Place, result: PopResult): void {

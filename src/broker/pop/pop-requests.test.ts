@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { HeapBudget } from '../../base/heap-budget.ts'
 import { BrokerFixture, testHost } from '../test-kit/broker-fixture.ts'
 import { TestPops, waiterOf } from '../test-kit/test-pops.ts'
 
@@ -35,6 +36,23 @@ describe('PopRequests', () => {
     await test.send({ topic: 'orders' })
     await test.clock.settle()
     assert.deepEqual([ofLeft, ofOther], [['none'], ['1 messages']])
+  })
+
+  it('lets a pop wait while memory is scarce, until its group acknowledges', async (t) => {
+    const test = BrokerFixture.open({ heapBudget: new HeapBudget(1_000_000) })
+    t.after(() => test.close())
+    test.topic('orders', 1)
+    for (let i = 0; i < 70; i++) await test.send({ topic: 'orders' })
+    const [pops, told]: [TestPops, string[]] = [new TestPops(test, { countMax: 32 }), []]
+    const [held] = (await pops.pop()) ?? []
+    await pops.pop()
+    test.broker.memory.track({ other: () => 800_000 })
+    test.broker.popRequests.pop(pops.request, 10_000, waiterOf(1, told))
+    await test.clock.advance(100)
+    assert.ok(held && told.length === 0)
+    await pops.ack(held)
+    await test.clock.advance(500)
+    assert.deepEqual(told, ['6 messages'])
   })
 
   it('gives a waiting pop no message after another protocol has taken its group', async (t) => {

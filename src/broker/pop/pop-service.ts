@@ -126,6 +126,9 @@ export class PopService implements BrokerFeature {
     const shared = { inFlight: this.#inFlight, order: this.order, reviveLog: this.#reviveLog }
     const unlogged = new UnloggedPops({ ...parts, ...shared })
     this.#unlogged = unlogged
+    this.#inFlight.onFewHeld = ({ offsets: { group, topic }, queueId }) => {
+      if (parts.memory.isScarce) addWork(() => this.#free({ group, topic, queueId }))
+    }
     this.popper = new MessagePopper({ ...parts, ...shared, unread: new UnreadQueues(parts) })
     this.acks = new PopAcks({
       ...parts,
@@ -140,7 +143,7 @@ export class PopService implements BrokerFeature {
     this.#redelivery = new Redelivery({ ...parts, ...shared, unlogged, onPostponed: () => this.#arm() })
   }
 
-  /** Registers a callback for when a group may pop from an ordered queue again. */
+  /** Registers a callback for when a group may pop from a queue again. */
   onFree(callback: (queue: GroupQueue) => void): void {
     this.#freeListeners.push(callback)
   }

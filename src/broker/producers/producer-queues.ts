@@ -323,7 +323,8 @@ export class ProducerQueues {
       count += state.ledger.producers.size
       yield
     }
-    const countMax = Math.min(PRODUCERS_MAX, this.#parts.memory.cacheBytesMax / PRODUCER_BYTES)
+    const { cacheBytesMax, isScarce } = this.#parts.memory
+    const countMax = Math.min(PRODUCERS_MAX, ((isScarce ? 1 : 4) * cacheBytesMax) / PRODUCER_BYTES)
     for (let keptMs = PRODUCER_KEPT_MS / 2; count > countMax && keptMs >= 1; keptMs /= 2) {
       count = 0
       for (const { ledger } of this.all) {

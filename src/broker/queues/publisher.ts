@@ -159,21 +159,27 @@ export class Publisher {
     else if (isAccepted || this.#isTogether || (place >= 0 && this.#checkedEntry === journal.entryNumber))
       position = store.appendAccepted(draft, journal)
     else {
-      this.#checkMemory(queues)
+      if (this.#checkedEntry !== journal.entryNumber) this.#checkMemory(queues)
       position = store.append(draft, journal, 0)
     }
     if (!isShared) message.storedAt = position
     return draft.queueOffset
   }
 
+  /** Whether some publishers wait for memory. */
+  get isBacklogFull(): boolean {
+    const { backlog, memory } = this.#parts
+    return backlog.bytes >= memory.cacheBytesMax && !memory.hasRoom('backlog', backlog.bytes)
+  }
+
   /** Publishers wait as for a full disk, those of the longest queues first. */
   #checkMemory(queues: readonly Queue[] = []): void {
-    const { backlog, memory } = this.#parts
-    // waiting would not free what others have
-    if (backlog.bytes < memory.cacheBytesMax) return
+    // a short backlog is never full, because waiting would not free what others have
+    if (!this.isBacklogFull) return
     let ownBytes = 0
     for (const queue of queues) for (const list of queue.lists()) ownBytes += list.chargedBytes
-    if (!memory.hasRoom('backlog', ownBytes)) throw new MqError('notWritable', lackOfMemory('backlog'))
+    if (!this.#parts.memory.hasRoom('backlog', ownBytes))
+      throw new MqError('notWritable', lackOfMemory('backlog'))
   }
 
   #targetsOf(message: QueueMessage, queues: readonly Queue[], notes: Publication['notes']): Targets {

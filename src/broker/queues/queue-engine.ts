@@ -28,6 +28,11 @@ export class QueueEngine extends EngineLifecycle {
     return isWritable(this.parts.settings.brokerPermission) ? this.parts.store.refusal : READ_ONLY
   }
 
+  /** Whether publishers wait, for the disk or for memory. */
+  get isBlocked(): boolean {
+    return this.refusal !== undefined || this.term?.publisher.isBacklogFull === true
+  }
+
   /** A call of `whenStored` covers all changes that are made while this stays the same. */
   get entryNumber(): number {
     return this.term?.journal.entryNumber ?? -1

@@ -1,12 +1,11 @@
 import { MqError } from '../../base/errors.ts'
-import type { HeapBudget } from '../../base/heap-budget.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { Divert } from '../message/diversion.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import { TRANSACTION_BYTES } from './transaction-table.ts'
+import type { Transactions } from './transactions.ts'
 
 /**
  * Diverts transactional messages to the half topic, where consumers cannot see them before they are
@@ -16,7 +15,7 @@ import { TRANSACTION_BYTES } from './transaction-table.ts'
 export function transactionDiversion(
   settings: BrokerSettings,
   topics: TopicTable,
-  memory: HeapBudget,
+  transactions: Pick<Transactions, 'admit'>,
 ): Divert {
   return (message, properties) => {
     const index = properties.scan.find(PropertyName.TRAN_MSG)
@@ -35,7 +34,7 @@ export function transactionDiversion(
         `the broker[${settings.brokerName}] sending transaction message is forbidden`,
       )
     }
-    memory.admit('transactions', TRANSACTION_BYTES, { isTransient: true })
+    transactions.admit()
     message.sysFlag &= ~MessageSysFlag.TRANSACTION_MASK
     const topic = topics.require(SystemTopic.TRANS_HALF)
     const transactionId = properties.scan.optionalText(PropertyName.UNIQ_KEY) ?? ''

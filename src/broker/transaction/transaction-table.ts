@@ -41,9 +41,6 @@ export interface CheckRules {
 /** Number of ended transactions in memory, so that a repeated request gets the same response. */
 const REMEMBERED_MAX = 65_536
 
-/** An estimate of the memory of one open transaction. */
-export const TRANSACTION_BYTES = 256
-
 interface Transaction {
   /** The newest copy. */
   half: HalfMessage

@@ -31,10 +31,10 @@ describe('Transactions', () => {
   })
 
   it('are refused while undecided ones fill the memory, and can still end', async () => {
-    const tx = TestTransactions.open({ heapBudget: new HeapBudget(100_000) })
+    const tx = TestTransactions.open({ heapBudget: new HeapBudget(150_000) })
     const first = await tx.prepare('first')
     const fill = async () => {
-      for (let count = 0; count < 400; count++) await tx.prepare('m')
+      for (let count = 0; count < 600; count++) await tx.prepare('m')
     }
     await assert.rejects(fill, /no memory for more transactions/)
     assert.ok(tx.test.broker.transactions.count > 200)

@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Estimates } from '../../base/heap-budget.ts'
+import type { Estimates, HeapBudget } from '../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { Turn } from '../../base/turn.ts'
@@ -27,13 +27,16 @@ import { OpQueue } from './op-queue.ts'
 import { ResumedMessages } from './resumed-messages.ts'
 import { TransactionChecks } from './transaction-checks.ts'
 import { TransactionRecovery } from './transaction-recovery.ts'
-import { TRANSACTION_BYTES, TransactionTable } from './transaction-table.ts'
+import { TransactionTable } from './transaction-table.ts'
 
 /** Called with the result of a request to end a transaction. */
 export type EndDone = (error: MqError | undefined) => void
 
 /** Bytes of log after which a snapshot is written even if no transaction has ended. */
 const SNAPSHOT_BYTES = 16 * 1024 * 1024
+
+/** An estimate of the memory of one open transaction. */
+const TRANSACTION_BYTES = 256
 
 /** Parts of the broker that `Transactions` uses. */
 export interface TransactionParts {
@@ -50,6 +53,7 @@ export interface TransactionParts {
   readonly sender: MessageSender
   readonly copier: MessageCopier
   readonly stats: BrokerStats
+  readonly memory: HeapBudget
 }
 
 /**
@@ -112,6 +116,14 @@ export class Transactions implements MetadataTable, BrokerFeature {
   /** Number of open transactions. */
   get count(): number {
     return this.#table.count
+  }
+
+  /** Called before a half message is stored. @throws MqError outOfMemory */
+  admit(): void {
+    const { memory } = this.#parts
+    // transactions that end in time must work in a full broker too
+    const isTransient = this.count * TRANSACTION_BYTES < memory.limitBytes / 50
+    memory.admit('transactions', TRANSACTION_BYTES, { isTransient })
   }
 
   /** The newest copies of the open transactions. */

@@ -79,7 +79,7 @@ export class SendWindow {
     if (isFull) peer.whenWritten(() => this.#reopen(false))
     else if (waitMs > 0) this.#timer = parts.broker.host.clock.after(waitMs, () => this.#reopen(false))
     // blocked publishers can hold all that is granted, and only consumers can release them
-    else if (parts.broker.queues.refusal !== undefined) return false
+    else if (parts.broker.queues.isBlocked) return false
     // the size of the next message is not known yet
     else return !this.#hasRoom && peer.room?.defers(parts.largestBytes, () => this.#reopen(true)) === true
     return true

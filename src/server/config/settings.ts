@@ -736,7 +736,6 @@ function protocolSettings(isWanted: (name: string) => boolean): object {
   return Object.fromEntries(all.filter(([each]) => isWanted(each)))
 }
 
-/** RocketMQ has -1 for a broker whose group decides, as with DLedger. */
 /** A small value is a mistake, such as a number of MiB without its unit. */
 function zeroOrAtLeast(min: number, about: string): Setting<number> {
   const setting = integer(0, { min, max: 1024 * GIB, unit: 'bytes' }, about)
@@ -744,6 +743,7 @@ function zeroOrAtLeast(min: number, about: string): Setting<number> {
   return { ...setting, bounds: `0, or ${setting.bounds}`, parse }
 }
 
+/** RocketMQ has -1 for a broker whose group decides, as with DLedger. */
 function brokerId(about: string): Setting<number> {
   const setting = integer(0, { min: 0, max: 1_000_000 }, about)
   return {

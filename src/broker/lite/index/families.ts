@@ -17,11 +17,13 @@ export class Families {
   readonly #byId = new Map<string, Family>()
   readonly all: ReadonlyMap<string, Family> = this.#byId
   readonly #engine: LiteParts['engine']
+  readonly #memory: LiteParts['memory']
   readonly #bytesMax: number
   #bytes = 0
 
   constructor({ engine, memory }: LiteParts) {
     this.#engine = engine
+    this.#memory = memory
     this.#bytesMax = Math.min(memory.limitBytes * MEMORY_PART, BYTES_MAX)
     engine.addDefinitions({
       kind: DefinitionKind.INDEX,
@@ -73,13 +75,17 @@ export class Families {
 
   /** @throws MqError notWritable */
   checkRoom(messages: keyof typeof ROOM = 'new'): void {
-    const bytesMax = this.#bytesMax * ROOM[messages]
-    if (this.#bytes > bytesMax) this.measure()
-    if (this.#bytes > bytesMax)
+    if (this.#isFull(messages)) this.measure()
+    if (this.#isFull(messages))
       throw new MqError(
         'notWritable',
-        `lite topics and LMQs have used their ${Math.ceil(this.#bytesMax / 1024 ** 2)} MiB of memory. Raise memoryBytesMax, set lite.topic.expiration, or shorten the retention of their parents`,
+        `lite topics and LMQs have used their ${Math.ceil(this.#bytes / 1024 ** 2)} MiB of memory. Raise memoryBytesMax, set lite.topic.expiration, or shorten the retention of their parents`,
       )
+  }
+
+  #isFull(messages: keyof typeof ROOM): boolean {
+    if (this.#bytes > this.#bytesMax * ROOM[messages]) return true
+    return messages === 'new' && this.#bytes > this.#memory.cacheBytesMax && this.#memory.isScarce
   }
 
   *#restate(): Generator<string> {

@@ -6,6 +6,9 @@ import { PopQueue, type Taken } from './pop-queue.ts'
 /** Precision of deadlines. */
 export const DUE_TICK_MS = 100
 
+/** A group may hold so many messages of a queue, however little memory there is. */
+export const FEW_HELD = 64
+
 /** Estimates for the memory budget. */
 const [CHECK_POINT_BYTES, MESSAGE_BYTES] = [512, 64]
 
@@ -20,6 +23,8 @@ interface Recorded {
  * time, and act on what is returned.
  */
 export class InFlight {
+  /** Called when an acknowledgement takes a queue below `FEW_HELD`. */
+  onFewHeld: (queue: PopCheckPoint['queue']) => void = () => undefined
   readonly #queues = new Map<GroupTopicState, Map<number, PopQueue>>()
   readonly #deadlines = new DueTicks<PopCheckPoint>(DUE_TICK_MS)
   /** In the order of the revive log. */
@@ -134,7 +139,8 @@ export class InFlight {
   settled(point: PopCheckPoint, queueOffset: number): void {
     point.record(queueOffset)
     const { holders } = point.queue
-    if (holders.get(queueOffset) === point) holders.delete(queueOffset)
+    const isFreed = holders.get(queueOffset) === point && holders.delete(queueOffset)
+    if (isFreed && holders.size === FEW_HELD - 1) this.onFewHeld(point.queue)
     if (point.isClosed) this.#deadlines.delete(point)
   }
 

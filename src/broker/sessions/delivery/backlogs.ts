@@ -66,7 +66,7 @@ export class Backlogs implements QueueOwner {
     const { engine, setup } = this.#parts
     const { backlogBytesMax, backlogCountMax, qos0BacklogMax } = setup.limits
     const list = this.find(owner)?.listAt(0)
-    if (qosOf(note) === 0 && (engine.refusal || this.readyCount(owner) >= qos0BacklogMax)) return 'slow'
+    if (qosOf(note) === 0 && (engine.isBlocked || this.readyCount(owner) >= qos0BacklogMax)) return 'slow'
     if (!list) return undefined
     // the list still has the messages whose acks are not written
     const isAtCount = list.count >= backlogCountMax && this.countOf(owner) >= backlogCountMax

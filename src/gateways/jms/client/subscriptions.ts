@@ -65,8 +65,7 @@ export class Subscriptions {
         'invalid',
         'only a subscription that belongs to a client id can leave out local messages',
       )
-    return (
-      this.#resume(named, bindings) ??
+    return this.#resume(named, bindings, () =>
       this.#destinations.declare(
         name,
         named.isDurable ? 'durable' : 'transient',
@@ -78,7 +77,7 @@ export class Subscriptions {
             bindings[0]?.arguments ?? {},
           ],
         },
-      )
+      ),
     )
   }
 
@@ -88,9 +87,10 @@ export class Subscriptions {
     this.#session.permit.audit('queue.delete', subjectOf('queue', queue.name))
   }
 
-  #resume(named: SubscriptionName, bindings: readonly Binding[]): Queue | undefined {
+  /** @param declare creates the subscription, if it is missing or has another interest */
+  #resume(named: SubscriptionName, bindings: readonly Binding[], declare: () => Queue): Queue {
     const queue = this.#find(named)
-    if (!queue) return undefined
+    if (!queue) return declare()
     if (this.#isShared(queue) !== named.isShared)
       throw new Refusal(
         'locked',
@@ -105,8 +105,11 @@ export class Subscriptions {
     }
     for (const binding of bindings) this.#session.host.bindings.check(binding, this.#session)
     this.#destinations.checkRoom(queue.name, 1)
-    this.#delete(queue, named.name)
-    return undefined
+    const { parts, user } = this.#session
+    return parts.broker.memory.granting('bindings', 4 * summaryOf(bindings).length, { user }, () => {
+      this.#delete(queue, named.name)
+      return declare()
+    })
   }
 
   /** Any user can state any client id, so only the permission for its topics protects a subscription. */
