@@ -201,6 +201,8 @@ export abstract class EngineLifecycle implements BrokerFeature {
       this.#phase = this.#takeover && (this.term || !journal) ? 'serving' : 'loaded'
     } catch (error) {
       this.#report(`could not load the queues: ${messageOf(error)}`)
+      // a process that stops because the state is too large for its heap needs that memory back
+      if (scope.isClosed && !this.isLoaded && !this.term) this.#replay.clear()
     }
     this.#isReading = false
     if (this.#phase !== 'serving')
