@@ -51,7 +51,7 @@ export async function rebuildQueues(
       await job.breathe()
     }
   } finally {
-    await store.close()
+    await store.close({ isPatient: true })
   }
   if (!ABORT_FILE.existsIn(disk, rootDir)) return scannedRecords
   throw new MqError('storeUnreadable', `the queues of ${rootDir} could not be saved: check its disk`)

@@ -36,6 +36,7 @@ import { StoreParts } from './store-parts.ts'
  * recovery takes no longer.
  */
 const LAST_CHECKPOINT_MS_MAX = 1500
+const PATIENT_CLOSE_MS = 600_000
 
 /** Warning for a store time ahead of the clock, because store times never decrease. */
 const AHEAD_TEXT =
@@ -492,23 +493,24 @@ export class MessageStore extends StoreParts {
    * Finishes all work, makes everything durable and unlocks the folder. Waits for a disk that hangs
    * for at most `syncFlushTimeoutMs`, and 1.5 s more for the last checkpoint; the next start
    * recovers then.
+   * @param isPatient for a tool whose result is the checkpoint: it waits for minutes instead
    */
-  close(): Promise<void> {
-    this.#closing ??= this.#close()
+  close({ isPatient = false } = {}): Promise<void> {
+    this.#closing ??= this.#close(isPatient)
     return this.#closing
   }
 
-  async #close(): Promise<void> {
+  async #close(isPatient: boolean): Promise<void> {
     this.watch.stop()
     this.retention.stop()
     this.catchUp?.stop()
     this.records.entryRepair.stop()
     if (this.recovery) this.damage.tryToSave()
     this.intake.close()
-    const { syncFlushTimeoutMs } = this.settings
+    const drainMs = isPatient ? PATIENT_CLOSE_MS : this.settings.syncFlushTimeoutMs
     const isDrained = await succeedsWithin(
       this.host,
-      syncFlushTimeoutMs,
+      drainMs,
       Promise.all([
         this.pipeline.drain(),
         this.retention.stopped(),
@@ -520,7 +522,7 @@ export class MessageStore extends StoreParts {
     this.rewriter.stop()
     this.#durability?.stop()
     // with very many queues a checkpoint takes long: recovering at the next start is faster
-    const checkpointMs = Math.min(syncFlushTimeoutMs, LAST_CHECKPOINT_MS_MAX)
+    const checkpointMs = isPatient ? drainMs : Math.min(drainMs, LAST_CHECKPOINT_MS_MAX)
     const isClean = isDrained && (await succeedsWithin(this.host, checkpointMs, this.checkpointer.stop()))
     this.checkpointer.abandon()
     try {

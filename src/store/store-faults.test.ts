@@ -694,6 +694,15 @@ describe('MessageStore whose disk fails to sync', () => {
     assert.deepEqual((await next.test.bodies('T')).slice(0, 3), bodies)
   })
 
+  it('waits for the last checkpoint of a slow disk if a tool closes it', async () => {
+    const { test, disk } = opened()
+    const { clock } = test.host
+    await send(test, 3, 'm')
+    disk.delay(calls('datasync', '/'), () => new Promise((resolve) => clock.after(8000, resolve)))
+    await clock.advanceUntilSettled(test.store.close({ isPatient: true }), 300_000)
+    assert.equal(opened({}, afterKill(disk)).test.store.recovery?.wasCleanStop, true)
+  })
+
   it('answers waiting producers when it is closed, and does not touch the folder if the device works again later', async () => {
     for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH'] as const) {
       const { test, disk } = opened({ flushDiskType, syncFlushTimeoutMs: 1000 })

@@ -96,7 +96,7 @@ export function storeTool(host: Host): StoreTool {
       // only a broker can tell its clients of a crash
       store.isUnused = true
       if (lostCountMax > 0) markLoss(disk, dir)
-      await store.close()
+      await store.close({ isPatient: true })
       const assumedLevels = delayLevels === undefined ? unknownLevelsIn(delays) : []
       return {
         records: scannedRecords + batchedMessages,

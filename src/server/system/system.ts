@@ -265,8 +265,6 @@ export class System {
     await this.#closeBroker()
     await this.#member?.close()
     await this.listeners?.close()
-    // the process may go on, and must be able to free the broker
-    this.listeners = undefined
     this.#member = undefined
     await this.namesrv?.close()
     await this.#userGate?.close()
