@@ -12,7 +12,7 @@ const REQUEUING = ['recover', 'closeChannel', 'settleUnknown', 'endTx']
 export class Session {
   #connection
   #vhost
-  /** By purpose or queue: `channel`, the `held` delivery tags, `consumerTag`, and in a transaction `settled`. */
+  /** By purpose or queue: `channel`, the `held` delivery tags, their `holders`, `consumerTag`, and in a transaction `settled`. */
   #lanes = new Map()
   /** Facts for `compared`, by the name of each existing queue. */
   #queues = new Map()
@@ -119,6 +119,7 @@ export class Session {
     const take = (message) => {
       if (!message) return
       if (!noAck) lane.held.push(message.fields.deliveryTag)
+      lane.holders[message.fields.deliveryTag] = message.fields.consumerTag
       this.#record(queue, shown(message))
     }
     lane.consumerTag = `c${++lane.consumerCount}`
@@ -175,7 +176,9 @@ export class Session {
   }
 
   async #beforeRequeue(lane, queue) {
-    const hasTooMany = lane.held.length > 1 && this.#avoids('severalRequeued', queue)
+    // TernMQ requeues all messages together. RabbitMQ requeues those of `basic.get` first, and then those of each consumer
+    const isMixed = new Set(lane.held.map((tag) => lane.holders[tag])).size > 1
+    const hasTooMany = isMixed || (lane.held.length > 1 && this.#avoids('severalRequeued', queue))
     if (hasTooMany || this.#avoids('requeueToConsumer', queue)) await this.cancel(lane)
     if (hasTooMany)
       for (const deliveryTag of lane.held.splice(1)) lane.channel.ack({ fields: { deliveryTag } })
@@ -192,7 +195,7 @@ export class Session {
     channel.on('return', (message) => this.#record('returned', shown(message)))
     channel.on('close', () => this.#lanes.delete(name))
     if (name === 'tx') await tx.select(channel)
-    return this.#lanes.set(name, { channel, held: [], consumerCount: 0 }).get(name)
+    return this.#lanes.set(name, { channel, held: [], holders: {}, consumerCount: 0 }).get(name)
   }
 
   #recordDead(queue, letter) {
