@@ -698,7 +698,7 @@ describe('MessageStore whose disk fails to sync', () => {
     const { test, disk } = opened()
     const { clock } = test.host
     await send(test, 3, 'm')
-    disk.delay(calls('datasync', '/'), () => new Promise((resolve) => clock.after(8000, resolve)))
+    disk.slowDown(calls('datasync', '/'), () => new Promise((resolve) => clock.after(8000, resolve)))
     await clock.advanceUntilSettled(test.store.close({ isPatient: true }), 300_000)
     assert.equal(opened({}, afterKill(disk)).test.store.recovery?.wasCleanStop, true)
   })

@@ -200,9 +200,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
       this.problem = undefined
       this.#phase = this.#takeover && (this.term || !journal) ? 'serving' : 'loaded'
     } catch (error) {
-      this.#report(`could not load the queues: ${messageOf(error)}`)
-      // a process that stops because the state is too large for its heap needs that memory back
-      if (scope.isClosed && !this.isLoaded && !this.term) this.#replay.clear()
+      this.#loadFailed(`could not load the queues: ${messageOf(error)}`)
     }
     this.#isReading = false
     if (this.#phase !== 'serving')
@@ -210,9 +208,11 @@ export abstract class EngineLifecycle implements BrokerFeature {
     else for (const listener of this.#listeners) listener.serving?.(this.#takeover?.isElected === true)
   }
 
-  #report(problem: string): void {
-    if (!this.parts.scope.isClosed && problem !== this.problem)
-      this.parts.log.warn({}, `${problem}; retrying`)
+  #loadFailed(problem: string): void {
+    const { log, scope } = this.parts
+    if (!scope.isClosed && problem !== this.problem) log.warn({}, `${problem}; retrying`)
+    // a process that stops because the state is too large for its heap needs that memory back
+    if (scope.isClosed && !this.isLoaded && !this.term) this.#replay.clear()
     this.problem = problem
   }
 
