@@ -40,6 +40,17 @@ describe('definitions', () => {
     await api.expect(401, 'guest GET whoami')
   })
 
+  it('give their users to a broker that has no room for the rest at its start', async (t) => {
+    const folder = testFolder(t)
+    const queues = times(100_000, (n) => ({ vhost: '/', name: `q${n}`, durable: true }))
+    const users = [{ name: 'ann', password: 'ann', tags: 'administrator' }]
+    writeFileSync(`${folder}/all.json`, JSON.stringify({ users, queues }))
+    const { api, system } = await amqpSite(t, { amqpDefinitionsFile: folder, memoryBytesMax: '256MiB' })
+    await eventually(() => assert.match(system.log.faults.pop() ?? '', /memoryBytesMax/))
+    await api.expect(200, 'ann GET whoami')
+    await api.expect(404, 'ann GET queues/%2F/q0')
+  })
+
   it('are not imported again by the next leader [sweep]', async (t) => {
     const group = await RaftGroup.create(t, 3, { amqpDefinitionsFile: '/definitions.json' })
     for (const { disk } of group.members)
@@ -316,17 +327,17 @@ describe('ternmq import from a management API', () => {
     ])
   })
 
-  it('moves no message if the report does not list all queues that were not taken', async (t) => {
+  it('moves no message into a queue with another definition, however many there are', async (t) => {
     const [source, target] = [await amqpSite(t), await amqpSite(t)]
-    const queuesOf = (durable: boolean) => times(101, (n) => ({ vhost: '/', name: `q${1000 + n}`, durable }))
+    const queuesOf = (durable: boolean) => times(150, (n) => ({ vhost: '/', name: `q${1000 + n}`, durable }))
     await source.api.expect(204, 'guest POST definitions', { queues: queuesOf(true) })
     await target.api.expect(204, 'guest POST definitions', { queues: queuesOf(false) })
     const from = await source.channel()
     await from.assertQueue('other')
-    from.sendToQueue('other', Buffer.from('a'))
+    for (const queue of ['other', 'q1149']) from.sendToQueue(queue, Buffer.from('a'))
     await from.waitForConfirms()
-    const { out } = await new TestCli().run('import', source.api.url, '--api', target.api.url, '--take')
-    assert.match(out, /further queues.*'other'[^:]*: its definition can be among those not taken/s)
-    assert.ok(await from.get('other'))
+    await new TestCli().run('import', source.api.url, '--api', target.api.url, '--take')
+    assert.ok(await from.get('q1149'))
+    assert.ok(await (await target.channel()).get('other'))
   })
 })

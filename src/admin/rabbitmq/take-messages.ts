@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../../base/errors.ts'
 import { groupedBy } from '../../base/lists.ts'
-import { type DefinitionsReport, itemTitle, unlistedTitle } from '../../protocol/model/definitions-report.ts'
+import { type DefinitionsReport, itemTitle } from '../../protocol/model/definitions-report.ts'
 import type { SourceHost } from '../rabbitmq-links.ts'
 import type { VerbContext } from '../verb.ts'
 import { deliveryLimitRefusal, type LimitedQueue } from './delivery-limit.ts'
@@ -61,7 +61,7 @@ export async function takeMessages(job: Job): Promise<void> {
     for (const queue of ofHost) {
       if (context.signal.aborted) break
       const title = itemTitle('queue', queue.name, vhost)
-      const reason = missingDefinition(failed, title) ?? (await moveQueue(job, host, queue))
+      const reason = failed.has(title) ? 'its definition was not taken' : await moveQueue(job, host, queue)
       if (reason !== undefined)
         report.problems.push({ item: `messages of ${title}`, reason, isFailure: true })
     }
@@ -73,11 +73,6 @@ export async function takeMessages(job: Job): Promise<void> {
       reason: 'interrupted. Repeat the command to continue',
       isFailure: true,
     })
-}
-
-function missingDefinition(failed: ReadonlySet<string>, title: string): string | undefined {
-  if (failed.has(title)) return 'its definition was not taken'
-  return failed.has(unlistedTitle('queues')) ? 'its definition can be among those not taken' : undefined
 }
 
 function shelterOf({ name, type }: Listed): string | undefined {

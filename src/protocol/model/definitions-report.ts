@@ -18,11 +18,6 @@ export interface DefinitionProblem {
 /** A report lists so many failures, and so many warnings, of each section. */
 export const LISTED_PROBLEMS_MAX = 100
 
-/** The `item` of the problem that stands for those that are not listed. */
-export function unlistedTitle(section: string): string {
-  return `further ${section}`
-}
-
 export function problemCountOf(problems: readonly DefinitionProblem[]): number {
   return problems.reduce((sum, { count = 1 }) => sum + count, 0)
 }

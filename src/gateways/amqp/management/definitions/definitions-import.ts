@@ -12,15 +12,14 @@ import {
   type DefinitionsReport,
   itemTitle,
   LISTED_PROBLEMS_MAX,
-  unlistedTitle,
 } from '../../../../protocol/model/definitions-report.ts'
 import { readJson } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
 import { SECTIONS, type Section } from './sections.ts'
 
-/** At the start, clients see no part of definitions up to this size before the whole. */
-const ATOMIC_ITEMS = 5000
+/** Clients see no part of so many items of virtual hosts before the whole, such as an exchange without its bindings. */
+const ATOMIC_ITEMS = { atStart: 5000, later: 1000 }
 
 /** Outside a catalogue, so many users are checked and stored without a pause. */
 const USERS_PER_STEP = 16
@@ -34,6 +33,7 @@ const ITEM_FAULTS: readonly ErrorKind[] = [
   'noPermission',
   'notFound',
   'notSupported',
+  'outOfMemory',
 ]
 
 /** The entries of a file, by the name of their list. */
@@ -95,7 +95,6 @@ export class DefinitionsImport {
   /** The number of failures and of warnings in each section, and the problem for those that are not listed. */
   readonly #noted = new Map<string, { count: number; rest?: DefinitionProblem }>()
   readonly #slices: WorkSlices
-  #count = 0
 
   constructor({ accounts, broker, cluster }: Target, importer: Importer) {
     this.#target = { accounts, broker, cluster }
@@ -106,7 +105,8 @@ export class DefinitionsImport {
 
   /**
    * Resolves when the changes are synced. At the start and outside a catalogue, users are taken before the first pause.
-   * @throws MqError invalidParameter or outOfMemory before any change, if there is no room for all that is new
+   * @throws MqError invalidParameter or outOfMemory if there is no room for all that is new. Only the start has
+   *   changed something then: it takes virtual hosts and users first
    */
   async run(files: readonly Definitions[]): Promise<DefinitionsReport> {
     for (const wait of this.#importing(files)) if (wait) await this.#after(wait)
@@ -117,13 +117,25 @@ export class DefinitionsImport {
   }
 
   *#importing(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
+    const isAtStart = this.#importer.by === undefined
     if (this.#importer.vhost === undefined) this.#checkUserCount(files)
-    yield* this.#checkingMemory(files)
-    for (const section of SECTIONS) {
+    if (!isAtStart) yield* this.#checkingMemory(files)
+    yield* this.#takingGlobals(files)
+    // without the file's users, nobody could log in to make room
+    if (isAtStart) yield* this.#checkingMemory(files)
+    let atomicCount = ATOMIC_ITEMS[isAtStart ? 'atStart' : 'later']
+    for (const entry of entriesOf(
+      files,
+      SECTIONS.filter(({ isGlobal }) => !isGlobal),
+    ))
+      yield this.#take(...entry) ?? (--atomicCount < 0 ? this.#pause(true) : undefined)
+  }
+
+  *#takingGlobals(files: readonly Definitions[]): Generator<Promise<void> | undefined> {
+    for (const section of SECTIONS.filter(({ isGlobal }) => isGlobal)) {
       if (section === USER_SECTIONS[0]) yield* this.#takingUsers(files)
       if (USER_SECTIONS.includes(section)) continue
-      for (const [, fields] of entriesOf(files, [section]))
-        yield this.#take(section, fields) ?? this.#pause(!section.isGlobal && ++this.#count > ATOMIC_ITEMS)
+      for (const entry of entriesOf(files, [section])) yield this.#take(...entry) ?? this.#pause()
     }
   }
 
@@ -201,7 +213,7 @@ export class DefinitionsImport {
     if (count <= 1) this.#report.problems.push(problem)
     if (count < 1) return
     noted.rest ??= problem
-    Object.assign(noted.rest, { item: unlistedTitle(section), reason: `${count} are not listed`, count })
+    Object.assign(noted.rest, { item: `further ${section}`, reason: `${count} are not listed`, count })
   }
 
   async #after(wait: Promise<void>): Promise<void> {
@@ -248,8 +260,12 @@ export class DefinitionsImport {
     if (this.#setAside(section, fields)) return undefined
     const { actor, group, vhost } = this.#importer
     const { taken } = this.#report
-    const note = (reason: string, isFailure = false): void =>
-      this.#note(section.name, { item: titleOf(section, fields, vhost), reason, isFailure })
+    const note = (reason: string, isFailure = false): void => {
+      const problem = { item: titleOf(section, fields, vhost), reason, isFailure }
+      // `import --take` must know each queue that exists with another definition, or it would move messages into it
+      if (isFailure && section.kind === 'queue' && this.#hasQueue(fields)) this.#report.problems.push(problem)
+      else this.#note(section.name, problem)
+    }
     const count = (): void => {
       taken[section.name] = (taken[section.name] ?? 0) + 1
     }
@@ -278,6 +294,11 @@ export class DefinitionsImport {
       leave(error)
     }
     return undefined
+  }
+
+  #hasQueue({ whole: { name, vhost } }: JsonFields): boolean {
+    const host = this.#target.broker.hosts.find(this.#importer.vhost ?? String(vhost))
+    return host?.queues.find(String(name)) !== undefined
   }
 
   #existing(name: string | undefined): string {

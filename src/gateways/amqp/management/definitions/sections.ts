@@ -12,6 +12,7 @@ import {
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
 import type { Binding } from '../../../../broker/exchanges/model/definitions.ts'
 import { inertSettings } from '../../../../broker/exchanges/rules/inert-settings.ts'
+import { completed } from '../../../../broker/exchanges/rules/queue-arguments.ts'
 import { SETTINGS } from '../../../../broker/exchanges/rules/settings.ts'
 import { storedText } from '../../../../broker/exchanges/rules/value-checks.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
@@ -275,7 +276,7 @@ function newExchangeBytes({ fields, host }: Preview): number {
 function newQueueBytes({ fields, host }: Preview): number {
   const name = fields.text('name')
   if (isBuiltIn(name) || host?.queues.find(name)) return 0
-  return queueBytesOf(name, { details: storedText(readQueue(name, fields).arguments) })
+  return queueBytesOf(name, { details: storedText(completed(readQueue(name, fields), 'classic').arguments) })
 }
 
 function newBindingBytes({ fields, host }: Preview): number {
