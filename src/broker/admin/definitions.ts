@@ -92,14 +92,19 @@ export class Definitions {
 
   /** Deletes topics at all groups. They must fit into one change of the catalogue, and a refusal deletes none. */
   async deleteTopics(names: readonly string[], untilMs: number): Promise<void> {
-    const { catalogue, deletions } = this.#broker
+    const { catalogue, deletions, topics } = this.#broker
     while (catalogue.held) await catalogue.held
     const { shared } = this
     const isShared = (name: string): boolean => shared?.view.covers(name) === true
     const own = names.filter((name) => !isShared(name))
     for (const name of own) deletions.checkTopic(name)
+    const known = new Map(own.map((name) => [name, topics.get(name)]))
     if (own.length < names.length) await shared?.topics.delete(names.filter(isShared), 'cluster', untilMs)
-    await deletions.deleteTopics(own)
+    // another request can delete a topic first, and a third one create it again
+    function* unchanged(): Generator<string> {
+      for (const [name, topic] of known) if (topics.get(name) === topic) yield name
+    }
+    await deletions.deleteTopics(unchanged())
   }
 
   /**

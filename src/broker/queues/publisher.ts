@@ -159,7 +159,7 @@ export class Publisher {
     else if (isAccepted || this.#isTogether || (place >= 0 && this.#checkedEntry === journal.entryNumber))
       position = store.appendAccepted(draft, journal)
     else {
-      if (this.#checkedEntry !== journal.entryNumber) this.#checkMemory(queues)
+      this.#checkMemory(queues)
       position = store.append(draft, journal, 0)
     }
     if (!isShared) message.storedAt = position

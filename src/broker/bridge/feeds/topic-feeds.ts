@@ -65,6 +65,10 @@ export class TopicFeeds {
     const isOriginal = mark !== undefined
     const message = isOriginal ? reader.originalOf(record) : reader.convert(record, TOPIC_EXCHANGE, name)
     this.#feeds.admit(message, isLocal ? record : undefined)
-    for (const audience of this.audiences) if (audience.wants(name)) audience.take(message, name, isOriginal)
+    // after a refusal, the record would be repeated for the earlier audiences too
+    parts.engine.together(0, () => {
+      for (const audience of this.audiences)
+        if (audience.wants(name)) audience.take(message, name, isOriginal)
+    })
   }
 }

@@ -8,6 +8,9 @@ import { type BaseParts, SPACES, shapeOf } from '../state/parts.ts'
 import { Session, type Subscriber } from '../state/session.ts'
 import type { SessionTable } from '../state/session-table.ts'
 
+/** A message for a longer list can be refused for a lack of memory, which would also keep it from the other subscribers. */
+const LONG_LIST_BYTES = 1024
+
 const SHARE_RULES: QueueRules = { ...PLAIN_RULES, hasDeadLetters: true }
 
 /** A client keeps the packet id of a message with QoS 2, and would take a later message for its duplicate. */
@@ -66,7 +69,9 @@ export class Backlogs implements QueueOwner {
     const { engine, setup } = this.#parts
     const { backlogBytesMax, backlogCountMax, qos0BacklogMax } = setup.limits
     const list = this.find(owner)?.listAt(0)
-    if (qosOf(note) === 0 && (engine.isBlocked || this.readyCount(owner) >= qos0BacklogMax)) return 'slow'
+    const isBlocked =
+      (list?.chargedBytes ?? 0) > LONG_LIST_BYTES ? engine.isBlocked : engine.refusal !== undefined
+    if (qosOf(note) === 0 && (isBlocked || this.readyCount(owner) >= qos0BacklogMax)) return 'slow'
     if (!list) return undefined
     // the list still has the messages whose acks are not written
     const isAtCount = list.count >= backlogCountMax && this.countOf(owner) >= backlogCountMax

@@ -222,7 +222,9 @@ export class JmsConsumer implements ReaderOwner {
     this.readers.delete(queue)
     this.session.peer.chargeOf('consumers').count(-READER_BYTES)
     subscription.cancel()
-    if (!destination && !this.order.subscription && queues.isServing) queues.delete(queue)
+    if (destination || this.order.subscription || !queues.isServing) return
+    // the queues may have been loaded again meanwhile
+    if (queues.find(queue.shape.space, queue.name) === queue) queues.delete(queue)
   }
 
   /** One message must not end the process. Its frame may be incomplete, so the connection ends. */

@@ -30,6 +30,20 @@ describe('Kafka groups in the memory budget', () => {
       ],
       ['NONE', 'POLICY_VIOLATION', 'NONE', 'COORDINATOR_NOT_AVAILABLE'],
     )
+    const partitions = [0, 1].map((partition) => ({
+      partition,
+      offset: 0,
+      metadata: partition ? '' : 'm'.repeat(4096),
+    }))
+    const { topics } = await kafka.ask(OffsetCommit, {
+      groupId: 'g',
+      generation: -1,
+      topics: [{ name: 'T', partitions }],
+    })
+    assert.deepEqual(
+      topics[0]?.partitions.map(({ errorCode }) => errorNameOf(errorCode)),
+      ['POLICY_VIOLATION', 'NONE'],
+    )
     await kafka.ask(DeleteGroups, { groups: ['g'] })
     assert.equal(memory.usage().groups, before)
   })

@@ -1,5 +1,7 @@
+import { MqError } from '../../../base/errors.ts'
 // Changes and reads offsets at the broker group that has their queues. The coordinator has checked the client.
 import { WorkSlices } from '../../../base/work-slices.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, bool, int16, int32, int64, nullable, string, struct, type ValueOf } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -48,8 +50,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
       const queue = { topic: each.topic, queueId: topic?.queueOf(each.partition) ?? -1 }
       if (queue.queueId < 0) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
       if (!parts.broker.canStoreOffsets) return ErrorCode.COORDINATOR_NOT_AVAILABLE
-      if (each.offset !== NO_COMMIT.offset) parts.broker.offsets.forUse(group, each.topic)
-      parts.state.kafkaOffsets.admit(group, queue, each.metadata)
+      if (!hasRoom(parts, group, queue, each)) return ErrorCode.POLICY_VIOLATION
       parts.state.kafkaOffsets.commit(group, queue, each)
       parts.state.offsetReplaced(group, queue)
       return ErrorCode.NONE
@@ -64,6 +65,22 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
     }
     return all
   })
+}
+
+function hasRoom(
+  { broker, state }: GatewayParts,
+  group: string,
+  queue: TopicQueue,
+  change: { offset: number; metadata: string },
+): boolean {
+  try {
+    if (change.offset !== NO_COMMIT.offset) broker.offsets.forUse(group, queue.topic)
+    state.kafkaOffsets.admit(group, queue, change.metadata)
+    return true
+  } catch (error) {
+    if (error instanceof MqError && error.kind === 'outOfMemory') return false
+    throw error
+  }
 }
 
 /** @throws Refusal if RocketMQ consumers use a group at this broker. They need not know its coordinator */
