@@ -62,7 +62,10 @@ final class AdminChecks {
 
         Admins.createTopic(topic, 2);
         Expect.equal("messages of a topic that was created again", 0L, Admins.stored(topic));
-        var sent = Sent.sync(context.producer(), topic, "again", 4);
+        // on the shared connection, the client may still have the route of the deleted topic
+        var producer = Context.configured(context.newProducer());
+        producer.start();
+        var sent = Sent.sync(producer, topic, "again", 4);
         Drain.topic(topic, sent).expectExactly(sent);
     }
 
