@@ -20,6 +20,7 @@ export class HttpConnection extends PeerConnection {
   #headBytes = 0
   #bodyBytes = 0
   #wantsBody = false
+  #onResponded: (() => void) | undefined
   #serving: Promise<void> = Promise.resolve()
 
   constructor(link: PeerLink, service: HttpService) {
@@ -58,6 +59,11 @@ export class HttpConnection extends PeerConnection {
     } finally {
       this.#wantsBody = false
     }
+  }
+
+  /** Calls back when the response to the present request is sent, or has failed. */
+  whenResponded(callback: () => void): void {
+    this.#onResponded = callback
   }
 
   override isBackedUp(bytesMax?: number): boolean {
@@ -106,6 +112,8 @@ export class HttpConnection extends PeerConnection {
     }
     this.countMemory(-this.#bodyBytes)
     this.#bodyBytes = 0
+    this.#onResponded?.()
+    this.#onResponded = undefined
     this.ended()
   }
 }

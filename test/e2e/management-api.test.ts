@@ -77,6 +77,26 @@ describe('the management API', () => {
     assert.equal((await api.expect<object[]>(200, 'guest POST queues/%2F/q/get', body)).length, 1)
   })
 
+  it('returns fewer messages while memory is scarce, and frees it with the response', async (t) => {
+    const { api, channel, system } = await amqpSite(t, { memoryBytesMax: '256Mi' })
+    const { memory } = system.broker ?? assert.fail()
+    const client = await channel()
+    await client.assertQueue('q')
+    for (let n = 0; n < 20; n++) client.sendToQueue('q', Buffer.alloc(200_000))
+    await client.waitForConfirms()
+    const body = { count: 20, ackmode: 'ack_requeue_true', encoding: 'auto', truncate: 1 }
+    const count = async () => (await api.expect<object[]>(200, 'guest POST queues/%2F/q/get', body)).length
+    const otherBytes = memory.limitBytes * 0.8
+    memory.count('deliveries', otherBytes)
+    const fewer = await count()
+    assert.ok(fewer > 0 && fewer < 10, `${fewer} messages`)
+    memory.count('deliveries', otherBytes)
+    assert.match(JSON.stringify(await api.expect(400, 'guest POST queues/%2F/q/get', body)), /memoryBytesMax/)
+    memory.count('deliveries', -2 * otherBytes)
+    assert.equal(await count(), 20)
+    await eventually(() => assert.equal(memory.usage().deliveries, 0))
+  })
+
   it('serves pipelined, chunked and long messages in order, and refuses bad ones, also with TLS', async (t) => {
     const { api } = await amqpSite(t, {
       tlsServerCertPath: testPemPath('server.pem'),

@@ -35,7 +35,8 @@ export function sizeText(bytes: number): string {
 
 function scaled(text: string, units: ReadonlyMap<string, number>): number | undefined {
   const [, whole, fraction = '', unit = ''] = /^(\d+)(?:\.(\d+))? ?([A-Za-z]+)$/.exec(text) ?? []
-  const factor = units.get(unit)
+  // Kubernetes writes 256Mi
+  const factor = units.get(unit.replace(/i$/, 'iB'))
   // 1.1 * 3600000 is not an integer
   return factor === undefined ? undefined : (Number(whole + fraction) * factor) / 10 ** fraction.length
 }

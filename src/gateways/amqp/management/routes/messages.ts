@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { publishOne } from '../../../../access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
+import { Charge, outOfMemory } from '../../../../base/heap-budget.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { WRITTEN_BYTES_MAX } from '../../../../base/written/text.ts'
 import { REFUSED, ROUTED, syncNeedOf } from '../../../../broker/exchanges/model/outcome.ts'
@@ -15,6 +16,9 @@ import { type Route, route } from './route.ts'
 
 /** A get ends after the message that reaches one of these. */
 const GET_LIMITS = { count: 10_000, bytes: 16 * 1024 * 1024 }
+
+/** A message is in memory as itself, as text, and as JSON. */
+const COPY_COUNT = 4
 
 const ACK_MODES = [
   'ack_requeue_true',
@@ -68,12 +72,13 @@ async function get(call: Call): Promise<HttpResponse> {
     throw new MqError('busy', 'the quota for reads is used up; try again')
   const outcome = mode.startsWith('ack') ? 'ack' : 'reject'
   const [rows, held]: [object[], Delivery[]] = [[], []]
+  const charge = new Charge(broker.memory, 'deliveries')
+  connection.whenResponded(() => charge.close())
   try {
-    for (let bytes = 0; rows.length < count && bytes < GET_LIMITS.bytes; ) {
-      const { delivery, message } = (await take(call, queue)) ?? {}
+    while (rows.length < count && charge.bytes < COPY_COUNT * GET_LIMITS.bytes) {
+      const { delivery, message } = (await take(call, queue, charge)) ?? {}
       if (!delivery || !message) break
       held.push(delivery)
-      bytes += message.head.length + message.bodyBytes
       login.caller.chargeRead(1, message.bodyBytes)
       rows.push({
         redelivered: delivery.isRedelivered,
@@ -92,14 +97,26 @@ async function get(call: Call): Promise<HttpResponse> {
   return longJson(rows)
 }
 
+/** Returns nothing if the queue is empty, or if memory is scarce. @throws MqError outOfMemory instead of an empty response */
 function take(
   { broker, host }: Call,
   queue: Queue,
+  charge: Charge,
 ): Promise<{ message: QueueMessage; delivery: Delivery } | undefined> {
-  return new Promise((resolve) =>
+  const { hosts, memory } = broker
+  if (!charge.hasRoom) return Promise.resolve(undefined)
+  return new Promise((resolve, reject) =>
     host.queues.take(queue, {
-      deliver: (message, delivery) =>
-        resolve({ message: broker.hosts.formats.plain(message).copy(), delivery }),
+      deliver: (stored, delivery) => {
+        if (charge.bytes === 0 && !memory.hasRoom('deliveries', 0)) {
+          delivery.release(false)
+          reject(outOfMemory('deliveries'))
+          return
+        }
+        const message = hosts.formats.plain(stored).copy()
+        charge.count(COPY_COUNT * (message.head.length + message.bodyBytes))
+        resolve({ message, delivery })
+      },
       empty: () => resolve(undefined),
     }),
   )
