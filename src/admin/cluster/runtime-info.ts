@@ -24,3 +24,6 @@ export async function extendedInfo(cluster: Cluster, address: string): Promise<R
   const fields = { [EXTENDED_INFO]: 'true' }
   return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO, fields)).body)
 }
+
+/** The client that has most is refused a little above this use of the memory budget. */
+export const MEMORY_PERCENT = 75

@@ -23,6 +23,12 @@ describe('doctor', () => {
     assert.match(row?.finding ?? '', /: 2, the last in %RETRY%a_b\./)
   })
 
+  it('fails for a memory budget that is nearly full, and shows what uses it', () => {
+    assert.deepEqual(findings('memory of b', { memoryPercent: '74' }), [])
+    const [row] = findings('memory of b', { memoryPercent: '87', memoryUse: 'retained 34 MiB' })
+    assert.deepEqual([row?.ok, row?.finding], ['NO', '87 % of the budget is in use: retained 34 MiB'])
+  })
+
   it('shows the folder of each disk, and fails for one that is nearly full', () => {
     const found = findings('disk of b', {
       commitLogDiskRatio: '0.16',

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/host.ts'
 import { tierInfoOf } from '../../protocol/body/tier-reports.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import { DISK_PERCENT } from '../cluster/runtime-info.ts'
+import { DISK_PERCENT, MEMORY_PERCENT } from '../cluster/runtime-info.ts'
 import { isPlannedUsage } from '../cluster/tier-health.ts'
 import { localText } from '../output/rows.ts'
 import type { Report } from './report.ts'
@@ -58,6 +58,12 @@ export function checkBroker(
       `load of ${brokerName}`,
       `${size} of at most ${capacity} sends are waiting`,
       'reduce the load, or add brokers',
+    )
+  if (Number(info.get('memoryPercent')) >= MEMORY_PERCENT)
+    report(
+      `memory of ${brokerName}`,
+      `${info.get('memoryPercent')} % of the budget is in use: ${info.get('memoryUse')}`,
+      'delete what is not needed, or raise memoryBytesMax',
     )
   checkStore(brokerName, state, report)
   checkDamage(brokerName, state, report)

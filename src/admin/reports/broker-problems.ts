@@ -10,7 +10,7 @@ import { mapTogether } from '../cluster/many-requests.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
-import { DISK_PERCENT, diskPercentOf } from '../cluster/runtime-info.ts'
+import { DISK_PERCENT, diskPercentOf, MEMORY_PERCENT } from '../cluster/runtime-info.ts'
 import { damagedObjectsText, isPlannedUsage, isUploadLate, uploadLagText } from '../cluster/tier-health.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
@@ -22,9 +22,6 @@ import { isLacking, type Survey, unlessRefused } from './survey.ts'
 
 /** A replica is behind if it lacks a message of this age, even if its master still calls it in sync. */
 const REPLICA_BEHIND_MS = 10_000
-
-/** The client that has most is refused a little above this use of the memory budget. */
-const MEMORY_PERCENT = 75
 
 /** The problems of brokers and of their replication. */
 export async function brokerProblems(survey: Survey, brokers: readonly BrokerSummary[]): Promise<Problem[]> {
@@ -165,7 +162,7 @@ export function machineProblems(summary: BrokerSummary): Problem[] {
   const percent = Number(info?.get('memoryPercent') ?? 0)
   const problems: Problem[] = []
   if (percent >= MEMORY_PERCENT) {
-    const finding = `${nameOf(summary)} uses ${percent} % of the memory that memoryBytesMax leaves for its clients: ${info?.get('memoryUse')}.`
+    const finding = `${nameOf(summary)} uses ${percent} % of the memory that memoryBytesMax leaves for its clients: ${info?.get('memoryUse')}. Delete what is not needed, or raise the limit.`
     const severity = percent > 100 ? 'critical' : 'warning'
     problems.push({
       ...about,
