@@ -24,7 +24,7 @@ export const pieces = [
   suite('soak', 'bench -- soak'),
   suite(
     'noisy-neighbour',
-    'bench -- noisy-neighbour --limits 256 --untimed --loads sessions,retained,prefetch,queues,large-messages,offsets',
+    'bench -- noisy-neighbour --limits 256 --untimed --loads sessions,retained,prefetch,queues,large-messages,offsets,state-and-traffic,management-gets',
   ),
   suite('parser-fuzz', 'bench -- parser-fuzz --seed $SEED'),
   suite('node24', 'test'),

@@ -41,7 +41,8 @@ describe('HeapBudget', () => {
     const sizes = Array.from({ length: 2000 }, () => hold('deliveries').bytes)
     assert.ok((sizes[0] ?? 0) > 0.85 * LIMIT && (sizes[1] ?? 0) > MIB)
     assert.ok(sizes.every((bytes) => bytes >= 4096))
-    assert.throws(() => new Charge(budget, 'transactions').take(MIB), { kind: 'outOfMemory' })
+    assert.throws(() => new Charge(budget, 'deliveries').take(MIB), { kind: 'outOfMemory' })
+    assert.throws(() => new Charge(budget, 'transactions').take(4 * MIB), { kind: 'outOfMemory' })
   })
 
   it('serves a store above its limit, and refuses only what would be stored', () => {
@@ -82,6 +83,25 @@ describe('HeapBudget', () => {
     assert.equal(fill('topics'), 0)
     budget.measured(20 * MIB)
     assert.equal(budget.usage().other, 0)
+  })
+
+  it('does not count what has survived a single collection', () => {
+    const { budget } = setUp()
+    for (const mib of [30, 122, 30, 122]) {
+      budget.measured(mib * MIB)
+      assert.equal(budget.usage().other, 0)
+    }
+    budget.measured(132 * MIB)
+    assert.equal(budget.usage().other, 90 * MIB)
+  })
+
+  it('keeps room for connections and transactions beside full state and a consumer that takes all', () => {
+    const { budget, fill, hold } = setUp()
+    fill('sessions')
+    const greedy = hold('deliveries')
+    for (const kind of ['connections', 'consumers', 'transactions'] as const)
+      assert.ok(budget.hasRoom(kind, 3 * MIB, 3 * MIB), kind)
+    assert.equal(greedy.hasRoom, false)
   })
 
   it('forgets what has ended', () => {

@@ -62,6 +62,7 @@ export class HeapBudget {
   readonly #added = new Map<string, number>()
   #trafficBytes = 0
   #otherBytes = 0
+  #unexplainedBytes = Number.POSITIVE_INFINITY
   #loadedBytes: number | undefined
   #isGranting = false
 
@@ -110,10 +111,12 @@ export class HeapBudget {
     this.#loadedBytes = this.#stateBytes() - this.#otherBytes
   }
 
-  /** Called with the size of the heap after a full garbage collection. */
+  /** Called with the size of the heap after a full garbage collection. What survives only one is not state. */
   measured(heapBytes: number): void {
     const estimatedBytes = this.#stateBytes() - this.#otherBytes + this.#trafficBytes
-    this.#otherBytes = Math.max(heapBytes - PROGRAM_BYTES - estimatedBytes, 0)
+    const unexplainedBytes = Math.max(heapBytes - PROGRAM_BYTES - estimatedBytes, 0)
+    this.#otherBytes = Math.min(unexplainedBytes, this.#unexplainedBytes)
+    this.#unexplainedBytes = unexplainedBytes
   }
 
   /** Whether the state may grow by this much. If so, that counts for the user. */
@@ -157,6 +160,8 @@ export class HeapBudget {
     const trafficBytes = this.#trafficBytes + addedBytes
     // the part for traffic, less the largest reserves
     if (trafficBytes * 10 <= limitBytes) return true
+    // no kind of traffic locks out another
+    if (this.#traffic[kind] + addedBytes + this.#reserveOf(ownBytes) <= limitBytes * RESERVE_PART) return true
     // the backlog must leave room for the consumers that drain it, so for them it is stored state
     const backlogBytes = kind === 'backlog' ? 0 : this.#traffic.backlog
     const stateBytes = Math.min(this.#stateBytes() + backlogBytes, limitBytes * STORED_PART) - backlogBytes

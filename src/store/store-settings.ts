@@ -124,9 +124,10 @@ export function checkStoreSettings(settings: StoreSettings): void {
 }
 
 /**
- * Maximum size of the log's data that memory keeps while the disk is slow: an absolute limit, and a
- * share of the memory.
+ * Maximum size of the log's data that memory keeps while the disk is slow: an eighth of the
+ * memory beyond 128 MiB, within bounds.
  */
 export function undurableBytesOf(processBytes: number): number {
-  return Math.min(512 * 1024 * 1024, processBytes / 8)
+  const MIB = 1024 * 1024
+  return Math.min(Math.max((processBytes - 128 * MIB) / 8, 16 * MIB), 512 * MIB)
 }

@@ -4,6 +4,7 @@ import type { RawAmqp } from '../../peer/raw-amqp.ts'
 import type { LoadRun, Loads } from '../load-run.ts'
 import { amqp, amqpMessage, fill, kafka, manage, mqtt, receive, times } from './clients.ts'
 import { accepted, createTopics } from './kafka-calls.ts'
+import { retain } from './mqtt-loads.ts'
 
 /** Fills queues, and lets one consumer without a prefetch limit read each of them. Nothing is acknowledged. */
 async function readWithoutAck(
@@ -22,6 +23,35 @@ async function readWithoutAck(
   for (const [index, reader] of readers.entries()) reader.send('basic.consume', { queue: `unacked-${index}` })
   await receive(run, readers, count * queueCount)
   return readers
+}
+
+/** Returns two kinds of traffic for 10 s: messages of 3 MB, and transactions. Both have consumers. */
+async function heavyTraffic(run: LoadRun): Promise<() => Promise<unknown>> {
+  const [senders, committers] = [
+    await Promise.all(times(10, () => amqp(run))),
+    await Promise.all(times(4, () => amqp(run))),
+  ]
+  for (const queue of ['large', 'committed']) {
+    const reader = await amqp(run)
+    await reader.call('queue.declare', { queue, durable: true })
+    await reader.call('basic.consume', { queue, noAck: true })
+  }
+  await Promise.all(committers.map((client) => client.call('tx.select')))
+  const large = amqpMessage({ routingKey: 'large' }, Buffer.alloc(3_000_000, 'l'))
+  const medium = amqpMessage({ routingKey: 'committed' }, Buffer.alloc(100_000))
+  const commit = (client: RawAmqp): Promise<unknown> => {
+    client.write(...times(10, () => medium))
+    return client.call('tx.commit')
+  }
+  return () =>
+    Promise.all([
+      run.grow('messages of 3 MB', { countMax: 1000, batch: senders.length, seconds: 10 }, () =>
+        Promise.all(senders.map((client) => client.publish([large]))),
+      ),
+      run.grow('transactions of 1 MB', { countMax: 1000, batch: committers.length, seconds: 10 }, () =>
+        Promise.all(committers.map(commit)),
+      ),
+    ])
 }
 
 export const AMQP_MESSAGE_LOADS: Loads = {
@@ -79,6 +109,27 @@ export const AMQP_MESSAGE_LOADS: Loads = {
           third.ask(PRODUCE, request).then(({ topics }) => accepted(topics[0]?.partitions ?? [])),
         ]),
       ),
+    )
+  },
+
+  traffic: async (run) => (await heavyTraffic(run))(),
+
+  async 'state-and-traffic'(run) {
+    const traffic = await heavyTraffic(run)
+    await retain(run, 2_000_000)
+    await traffic()
+  },
+
+  async 'management-gets'(run) {
+    const [client, queue] = [await amqp(run), 'peeked']
+    await client.call('queue.declare', { queue, durable: true })
+    const message = amqpMessage({ routingKey: queue }, Buffer.alloc(1_000_000, 'p'))
+    await run.grow('messages of 1 MB', { countMax: 500, batch: 5 }, (numbers) =>
+      client.publish(numbers.map(() => message)),
+    )
+    const get = { count: 100, ackmode: 'ack_requeue_true', encoding: 'base64' }
+    await run.once('30 requests at once', () =>
+      Promise.all(times(30, () => manage(run, `POST queues/%2F/${queue}/get`, get))),
     )
   },
 

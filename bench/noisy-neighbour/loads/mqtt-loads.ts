@@ -16,7 +16,7 @@ function leaveSessions(run: LoadRun, countMax: number, filtersOf: (id: string) =
   )
 }
 
-function retain(run: LoadRun, countMax: number): Promise<number> {
+export function retain(run: LoadRun, countMax: number): Promise<number> {
   const client = mqtt(run)
   return run.grow('retained messages', { countMax, batch: 2000 }, async (numbers) =>
     (await client).publish(numbers.map((n) => ({ topic: stateTopic(n), payload: '21.5', isRetained: true }))),

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import type { HeapBudget } from '../../base/heap-budget.ts'
-import { beginCollection, collectBuffersEarly, followLiveHeap } from '../../base/host/real/garbage.ts'
+import { beginCollection, collectEarly, collectNow, followLiveHeap } from '../../base/host/real/garbage.ts'
 import type { Logger } from '../../base/host.ts'
 import { HEAP_PART } from '../../transport/memory-budget.ts'
 import { ownArguments } from '../own-command.ts'
@@ -34,7 +34,7 @@ export function watchHeap(watched: Watched): void {
   // V8 lets garbage grow to three times the live objects if its heap is large
   if (isLimitSet && processBytes < 2 * heapBytesMax)
     process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=30')
-  collectBuffersEarly(processBytes)
+  collectEarly(processBytes)
   setInterval(() => {
     const { limitBytes, percent } = budget()
     if (percent > 50 && budget().usage().other > limitBytes / 20) beginCollection()
@@ -42,14 +42,19 @@ export function watchHeap(watched: Watched): void {
   let isReported = false
   followLiveHeap((liveBytes) => {
     budget().measured(liveBytes)
-    if (isReported || liveBytes < heapBytesMax * HEAP_PART || !watched.isLoading()) return
+    if (
+      isReported ||
+      liveBytes < Math.min(heapBytesMax * HEAP_PART, processBytes / 2) ||
+      !watched.isLoading()
+    )
+      return
     isReported = true
     const heapMiB = Math.floor((processBytes * LARGE_HEAP_PART) / MIB)
     const isChosen = /max.old.space.size/.test(`${process.env.NODE_OPTIONS} ${process.execArgv}`)
     if (isChosen || process.send || heapMiB * MIB <= heapBytesMax) {
       log.error(
-        { heapMiB: Math.floor(heapBytesMax / MIB) },
-        'the state of this store nearly fills the heap. If the start fails, give it more memory, or a larger --max-old-space-size in NODE_OPTIONS, and delete what is not needed',
+        { stateMiB: Math.floor(liveBytes / MIB), heapMiB: Math.floor(heapBytesMax / MIB) },
+        'the state of this store nearly fills the memory. If the start fails, give it more memory, or a larger --max-old-space-size in NODE_OPTIONS, and delete what is not needed',
       )
       return
     }
@@ -68,8 +73,8 @@ function startAgain(heapMiB: number): void {
   const { execve } = process as { execve?: (file: string, args: string[], env: object) => never }
   if (execve && process.platform !== 'win32') execve(process.execPath, [process.execPath, ...args], env)
   // before Node.js 22.15, this process stays as the parent, and must return its memory first
-  process.getBuiltinModule('node:v8').setFlagsFromString('--expose-gc')
-  process.getBuiltinModule('node:vm').runInNewContext('gc(); gc()')
+  collectNow('major')
+  collectNow('major')
   const child = spawn(process.execPath, args, { stdio: 'inherit', env })
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const)
     process.removeAllListeners(signal).on(signal, () => child.kill(signal))

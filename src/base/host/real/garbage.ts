@@ -55,20 +55,60 @@ export function trimMemorySoon(droppedBytes = 0): void {
   if (hasGrown) collectGarbageSoon()
 }
 
-const BUFFER_CHECK_MS = 50
+/** Collects garbage at once, which stops the event loop. `minor` frees only young objects, and takes a few milliseconds. */
+export function collectNow(type: 'minor' | 'major'): void {
+  if (!collect) {
+    process.getBuiltinModule('node:v8').setFlagsFromString('--expose-gc')
+    collect = process.getBuiltinModule('node:vm').runInNewContext('gc') as Collect
+  }
+  // Node.js 20 takes any argument for `minor`
+  if (type === 'minor') collect({ type })
+  else collect()
+}
 
-/** V8 lets 64 MiB of unused buffers pile up. In a small process that nears its limit, a sixteenth is enough. */
-export function collectBuffersEarly(processBytes: number): void {
-  if (processBytes / 16 >= GROWTH_BYTES) return
-  const { getHeapStatistics } = process.getBuiltinModule('node:v8')
-  let leastBytes = Number.POSITIVE_INFINITY
+type Collect = (options?: { type: 'minor' }) => void
+
+let collect: Collect | undefined
+
+const CHECK_MS = 20
+
+/** Each is tried above its part of the limit, if the one before has not helped. */
+const COLLECTIONS = [
+  ['minor', 0.7],
+  ['major', 0.85],
+] as const
+
+/**
+ * V8 lets 64 MiB of unused buffers pile up, and as much of young objects. A process below 1 GiB cannot afford that:
+ * here each gets a sixteenth of the limit.
+ */
+export function collectEarly(processBytes: number): void {
+  const garbageBytesMax = processBytes / 16
+  if (garbageBytesMax >= GROWTH_BYTES) return
+  const v8 = process.getBuiltinModule('node:v8')
+  const usedBytes = (): number => {
+    const { external_memory, used_heap_size } = v8.getHeapStatistics()
+    return external_memory + used_heap_size
+  }
+  let [isYoungFixed, leastBytes] = [false, Number.POSITIVE_INFINITY]
   setInterval(() => {
-    const bytes = getHeapStatistics().external_memory
-    leastBytes = Math.min(leastBytes, bytes)
-    if (bytes - leastBytes < processBytes / 16 || process.memoryUsage.rss() < processBytes * 0.7) return
-    leastBytes = bytes + PRESSURE_BYTES
-    beginCollection()
-  }, BUFFER_CHECK_MS).unref()
+    if (!isYoungFixed && spaceOf('new_space').space_size >= garbageBytesMax) {
+      v8.setFlagsFromString('--semi-space-growth-factor=1')
+      isYoungFixed = true
+    }
+    leastBytes = Math.min(leastBytes, usedBytes())
+    for (const [type, part] of COLLECTIONS) {
+      if (usedBytes() - leastBytes < garbageBytesMax || process.memoryUsage.rss() < processBytes * part)
+        return
+      collectNow(type)
+    }
+    leastBytes = usedBytes()
+  }, CHECK_MS).unref()
+}
+
+function spaceOf(name: string): { space_size: number; space_used_size: number } {
+  const spaces = process.getBuiltinModule('node:v8').getHeapSpaceStatistics()
+  return spaces.find((space) => space.space_name === name) ?? { space_size: 0, space_used_size: 0 }
 }
 
 let collections: FinalizationRegistry<undefined> | undefined
@@ -96,9 +136,7 @@ let collectedBytes = Number.POSITIVE_INFINITY
  */
 export function collectBetweenAccepts(): void {
   if (++acceptCount % ACCEPTS_PER_CHECK !== 0) return
-  const { getHeapSpaceStatistics } = process.getBuiltinModule('node:v8')
-  const bytes =
-    getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')?.space_used_size ?? 0
+  const bytes = spaceOf('old_space').space_used_size
   const hasGrown = bytes > ACCEPTS_GROWTH * collectedBytes
   if (hasGrown || bytes < collectedBytes) collectedBytes = bytes
   if (hasGrown) beginCollection()
