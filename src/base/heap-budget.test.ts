@@ -72,13 +72,13 @@ describe('HeapBudget', () => {
 
   it('grants transient state if the heap of a large store is measured after it has loaded', () => {
     const { budget, fill } = setUp(1.4 * LIMIT)
-    budget.measured(2 * LIMIT)
+    for (const _ of [1, 2]) budget.measured(2 * LIMIT)
     assert.ok(fill('sessions', { isTransient: true }) > 0.04 * LIMIT)
   })
 
   it('counts the heap that no estimate explains', () => {
     const { budget, fill } = setUp(10 * MIB)
-    budget.measured(122 * MIB)
+    for (const _ of [1, 2]) budget.measured(122 * MIB)
     assert.equal(budget.usage().other, 80 * MIB)
     assert.equal(fill('topics'), 0)
     budget.measured(20 * MIB)

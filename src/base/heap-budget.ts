@@ -50,19 +50,20 @@ export interface Requester {
  * - **State** is estimated by its owners: `track`. They ask `admit` before a client adds to it, but never for what
  *   they load or replicate.
  * - **Traffic**, such as unacknowledged messages, is reported with `count`. It gets what the state leaves, and a fifth of
- *   the limit in any case, so that a store above the limit is still served.
+ *   the limit in any case, so that a store above the limit is still served. Beyond that, each of its kinds gets a little.
  * - The more a kind, a user or a connection has, the more it must leave free. So none of them can take all.
  */
 export class HeapBudget {
   readonly limitBytes: number
   refusedCount = 0
+  /** The part of the last measurement that no estimate explains. The lower of two in a row counts as `other`. */
+  unexplainedBytes = 0
   readonly #estimates = new Set<{ readonly kind: MemoryKind; readonly bytes: () => number }>()
   readonly #traffic = zeros()
   /** What each user has added of each kind since less than half of the limit was used. */
   readonly #added = new Map<string, number>()
   #trafficBytes = 0
   #otherBytes = 0
-  #unexplainedBytes = Number.POSITIVE_INFINITY
   #loadedBytes: number | undefined
   #isGranting = false
 
@@ -111,12 +112,12 @@ export class HeapBudget {
     this.#loadedBytes = this.#stateBytes() - this.#otherBytes
   }
 
-  /** Called with the size of the heap after a full garbage collection. What survives only one is not state. */
+  /** Called with the size of the heap after a full garbage collection. */
   measured(heapBytes: number): void {
     const estimatedBytes = this.#stateBytes() - this.#otherBytes + this.#trafficBytes
     const unexplainedBytes = Math.max(heapBytes - PROGRAM_BYTES - estimatedBytes, 0)
-    this.#otherBytes = Math.min(unexplainedBytes, this.#unexplainedBytes)
-    this.#unexplainedBytes = unexplainedBytes
+    this.#otherBytes = Math.min(unexplainedBytes, this.unexplainedBytes)
+    this.unexplainedBytes = unexplainedBytes
   }
 
   /** Whether the state may grow by this much. If so, that counts for the user. */

@@ -169,7 +169,8 @@ export abstract class StoreParts {
     const files = { disk: worn, handles: this.handles }
     const cache = new BlockCache(settings.cacheBytesMax)
     const logFiles = storeLogFiles(worn, this.handles, settings)
-    this.log = new CommitLog(logFiles, settings.tailBytesMax, host.largeBuffers?.())
+    const undurableBytesMax = undurableBytesOf(host.processBytes ?? host.memoryBytes)
+    this.log = new CommitLog(logFiles, settings.tailBytesMax, host.largeBuffers?.(), undurableBytesMax)
     const log = this.log
     const summedEnd = () => summedPositions(disk, rootDir, logger)
     this.checksums = new LogChecksums({ clock, disk: worn, logger, rootDir, log, summedEnd })
@@ -240,7 +241,7 @@ export abstract class StoreParts {
       logger,
       appendsCrc: settings.appendsCrc,
       syncWriteBytesMax: settings.syncWriteBytesMax,
-      undurableBytesMax: undurableBytesOf(host.processBytes ?? host.memoryBytes),
+      undurableBytesMax,
       onArrival: (queue) => this.onArrival(queue),
       onRolledBack: () => {
         if (!this.pipeline.isCopy) this.deletions.rolledBack(host.log)

@@ -20,7 +20,7 @@ export class HttpConnection extends PeerConnection {
   #headBytes = 0
   #bodyBytes = 0
   #wantsBody = false
-  #onResponded: (() => void) | undefined
+  readonly #onResponded: (() => void)[] = []
   #serving: Promise<void> = Promise.resolve()
 
   constructor(link: PeerLink, service: HttpService) {
@@ -63,7 +63,7 @@ export class HttpConnection extends PeerConnection {
 
   /** Calls back when the response to the present request is sent, or has failed. */
   whenResponded(callback: () => void): void {
-    this.#onResponded = callback
+    this.#onResponded.push(callback)
   }
 
   override isBackedUp(bytesMax?: number): boolean {
@@ -112,8 +112,7 @@ export class HttpConnection extends PeerConnection {
     }
     this.countMemory(-this.#bodyBytes)
     this.#bodyBytes = 0
-    this.#onResponded?.()
-    this.#onResponded = undefined
+    for (const callback of this.#onResponded.splice(0)) callback()
     this.ended()
   }
 }

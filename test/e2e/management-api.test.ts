@@ -84,7 +84,7 @@ describe('the management API', () => {
     await client.assertQueue('q')
     for (let n = 0; n < 20; n++) client.sendToQueue('q', Buffer.alloc(200_000))
     await client.waitForConfirms()
-    const body = { count: 20, ackmode: 'ack_requeue_true', encoding: 'auto', truncate: 1 }
+    const body = { count: 20, ackmode: 'ack_requeue_true', encoding: 'base64' }
     const count = async () => (await api.expect<object[]>(200, 'guest POST queues/%2F/q/get', body)).length
     const otherBytes = memory.limitBytes * 0.8
     memory.count('deliveries', otherBytes)

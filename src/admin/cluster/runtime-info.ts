@@ -25,5 +25,5 @@ export async function extendedInfo(cluster: Cluster, address: string): Promise<R
   return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO, fields)).body)
 }
 
-/** The client that has most is refused a little above this use of the memory budget. */
+/** The use of the memory budget at which the alert begins and doctor fails. */
 export const MEMORY_PERCENT = 75

@@ -24,7 +24,8 @@ export function durationMsOf(text: string): number | undefined {
 
 /** Bytes of `512B`, `64KiB`, `4MiB` or `1.5GiB`; undefined for any other text. */
 export function sizeBytesOf(text: string): number | undefined {
-  return scaled(text, UNIT_BYTES)
+  // Kubernetes writes 256Mi
+  return scaled(text.replace(/i$/, 'iB'), UNIT_BYTES)
 }
 
 /** A rounded size for people, such as `512 B` or `1.5 GiB`. */
@@ -35,8 +36,7 @@ export function sizeText(bytes: number): string {
 
 function scaled(text: string, units: ReadonlyMap<string, number>): number | undefined {
   const [, whole, fraction = '', unit = ''] = /^(\d+)(?:\.(\d+))? ?([A-Za-z]+)$/.exec(text) ?? []
-  // Kubernetes writes 256Mi
-  const factor = units.get(unit.replace(/i$/, 'iB'))
+  const factor = units.get(unit)
   // 1.1 * 3600000 is not an integer
   return factor === undefined ? undefined : (Number(whole + fraction) * factor) / 10 ** fraction.length
 }

@@ -36,25 +36,21 @@ export function watchHeap(watched: Watched): void {
     process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=30')
   collectEarly(processBytes)
   setInterval(() => {
-    const { limitBytes, percent } = budget()
-    if (percent > 50 && budget().usage().other > limitBytes / 20) beginCollection()
+    const { limitBytes, percent, unexplainedBytes } = budget()
+    if (unexplainedBytes > limitBytes / (percent > 50 ? 20 : 2)) beginCollection()
   }, MEASURE_MS).unref()
+  const loadedBytesMax = Math.min(heapBytesMax * HEAP_PART, processBytes / 2)
   let isReported = false
   followLiveHeap((liveBytes) => {
     budget().measured(liveBytes)
-    if (
-      isReported ||
-      liveBytes < Math.min(heapBytesMax * HEAP_PART, processBytes / 2) ||
-      !watched.isLoading()
-    )
-      return
+    if (isReported || liveBytes < loadedBytesMax || !watched.isLoading()) return
     isReported = true
     const heapMiB = Math.floor((processBytes * LARGE_HEAP_PART) / MIB)
     const isChosen = /max.old.space.size/.test(`${process.env.NODE_OPTIONS} ${process.execArgv}`)
     if (isChosen || process.send || heapMiB * MIB <= heapBytesMax) {
       log.error(
         { stateMiB: Math.floor(liveBytes / MIB), heapMiB: Math.floor(heapBytesMax / MIB) },
-        'the state of this store nearly fills the memory. If the start fails, give it more memory, or a larger --max-old-space-size in NODE_OPTIONS, and delete what is not needed',
+        'the state of this store nearly fills the memory. If the start fails, give it more memory (memoryBytesMax, and --max-old-space-size if NODE_OPTIONS has it), and delete what is not needed',
       )
       return
     }

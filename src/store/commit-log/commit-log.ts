@@ -41,6 +41,7 @@ interface Segment {
 export class CommitLog {
   readonly files: FileSequence
   readonly tail: TailMemory
+  readonly #syncDueBytes: number
   /** End offset of the last appended record: where the next record or blank is written. */
   end = 0
   /** Offset up to which the kernel has the bytes. */
@@ -64,7 +65,14 @@ export class CommitLog {
   /** The datasync under way. */
   #syncing: Promise<void> | undefined
 
-  constructor(files: FileSequence, tailBytesMax: number, largeBuffers?: Buffers) {
+  /** @param undurableBytesMax messages are refused beyond this, so a sync must begin well before */
+  constructor(
+    files: FileSequence,
+    tailBytesMax: number,
+    largeBuffers?: Buffers,
+    undurableBytesMax = Number.POSITIVE_INFINITY,
+  ) {
+    this.#syncDueBytes = Math.min(SYNC_DUE_BYTES, undurableBytesMax / 2)
     this.files = files
     this.tail = new TailMemory(tailBytesMax, largeBuffers)
   }
@@ -101,7 +109,7 @@ export class CommitLog {
 
   /** Whether a sync should begin at once, also if messages are confirmed without it. */
   get isSyncDue(): boolean {
-    return this.undurableBytes > SYNC_DUE_BYTES
+    return this.undurableBytes > this.#syncDueBytes
   }
 
   /**

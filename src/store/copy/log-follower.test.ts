@@ -123,6 +123,20 @@ describe('the log of a member of a Raft group', () => {
     }
   })
 
+  it('begins a sync before it refuses large messages, and keeps room for small ones, also with little memory', () => {
+    const host = { ...testHost(), processBytes: 256 * 2 ** 20 }
+    const test = new TestStore(host, testSettings({ commitLogFileBytes: 2 ** 26 }))
+    const large = { topic, body: Buffer.alloc(3_000_000) }
+    test.store.open()
+    while (!test.store.log.isSyncDue) test.append(large)
+    test.append(large)
+    const flood = (): void => {
+      for (;;) test.append(large)
+    }
+    assert.throws(flood, { kind: 'busy', message: /not synced/ })
+    test.append({ topic })
+  })
+
   it('refuses large messages while much is not committed, and small ones only later [sweep]', async () => {
     const test = new TestStore(testHost(), testSettings({ committedEnd: 0, commitLogFileBytes: 2 ** 26 }))
     const { store } = test

@@ -72,37 +72,48 @@ let collect: Collect | undefined
 
 const CHECK_MS = 20
 
-/** Each is tried above its part of the limit, if the one before has not helped. */
-const COLLECTIONS = [
-  ['minor', 0.7],
-  ['major', 0.85],
-] as const
+/** The collection of a larger heap would take more than about 100 ms, so it is done in small steps. */
+const STOPPING_HEAP_BYTES_MAX = 128 * 1024 * 1024
+
+/** Tells when the memory in use has grown by a step from its lowest value since the last time. */
+export class Growth {
+  readonly #stepBytes: number
+  #leastBytes = Number.POSITIVE_INFINITY
+
+  constructor(stepBytes: number) {
+    this.#stepBytes = stepBytes
+  }
+
+  /** @param isWanted if false, the growth goes on adding up */
+  isDue(bytes: number, isWanted: () => boolean): boolean {
+    this.#leastBytes = Math.min(this.#leastBytes, bytes)
+    if (bytes - this.#leastBytes < this.#stepBytes || !isWanted()) return false
+    this.#leastBytes = bytes
+    return true
+  }
+}
 
 /**
  * V8 lets 64 MiB of unused buffers pile up, and as much of young objects. A process below 1 GiB cannot afford that:
- * here each gets a sixteenth of the limit.
+ * here each gets a sixteenth of the limit. Young garbage is collected above 70 % of the limit, and all above 85 %.
  */
 export function collectEarly(processBytes: number): void {
-  const garbageBytesMax = processBytes / 16
-  if (garbageBytesMax >= GROWTH_BYTES) return
+  const stepBytes = processBytes / 16
+  if (stepBytes >= GROWTH_BYTES) return
   const v8 = process.getBuiltinModule('node:v8')
-  const usedBytes = (): number => {
-    const { external_memory, used_heap_size } = v8.getHeapStatistics()
-    return external_memory + used_heap_size
-  }
-  let [isYoungFixed, leastBytes] = [false, Number.POSITIVE_INFINITY]
+  const [young, old] = [new Growth(stepBytes), new Growth(stepBytes)]
+  const isAbove = (part: number) => (): boolean => process.memoryUsage.rss() > processBytes * part
+  let isYoungFixed = false
   setInterval(() => {
-    if (!isYoungFixed && spaceOf('new_space').space_size >= garbageBytesMax) {
-      v8.setFlagsFromString('--semi-space-growth-factor=1')
-      isYoungFixed = true
+    if (isYoungFixed !== spaceOf('new_space').space_size >= stepBytes) {
+      isYoungFixed = !isYoungFixed
+      v8.setFlagsFromString(`--semi-space-growth-factor=${isYoungFixed ? 1 : 2}`)
     }
-    leastBytes = Math.min(leastBytes, usedBytes())
-    for (const [type, part] of COLLECTIONS) {
-      if (usedBytes() - leastBytes < garbageBytesMax || process.memoryUsage.rss() < processBytes * part)
-        return
-      collectNow(type)
-    }
-    leastBytes = usedBytes()
+    const { external_memory: bufferBytes, used_heap_size: heapBytes } = v8.getHeapStatistics()
+    if (old.isDue(bufferBytes + heapBytes, isAbove(0.85))) {
+      if (heapBytes > STOPPING_HEAP_BYTES_MAX) beginCollection()
+      else collectNow('major')
+    } else if (young.isDue(bufferBytes + heapBytes, isAbove(0.7))) collectNow('minor')
   }, CHECK_MS).unref()
 }
 

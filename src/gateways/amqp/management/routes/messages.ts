@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer'
 import { publishOne } from '../../../../access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
-import { Charge, outOfMemory } from '../../../../base/heap-budget.ts'
+import { Charge, DELIVERY_BYTES, outOfMemory } from '../../../../base/heap-budget.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { WRITTEN_BYTES_MAX } from '../../../../base/written/text.ts'
 import { REFUSED, ROUTED, syncNeedOf } from '../../../../broker/exchanges/model/outcome.ts'
@@ -17,7 +17,7 @@ import { type Route, route } from './route.ts'
 /** A get ends after the message that reaches one of these. */
 const GET_LIMITS = { count: 10_000, bytes: 16 * 1024 * 1024 }
 
-/** A message is in memory as itself, as text, and as JSON. */
+/** The memory of a message in a response, as a multiple of its size: itself, its Base64, and the JSON of that. */
 const COPY_COUNT = 4
 
 const ACK_MODES = [
@@ -75,10 +75,13 @@ async function get(call: Call): Promise<HttpResponse> {
   const charge = new Charge(broker.memory, 'deliveries')
   connection.whenResponded(() => charge.close())
   try {
-    while (rows.length < count && charge.bytes < COPY_COUNT * GET_LIMITS.bytes) {
+    for (let bytes = 0; rows.length < count && bytes < GET_LIMITS.bytes; ) {
       const { delivery, message } = (await take(call, queue, charge)) ?? {}
       if (!delivery || !message) break
       held.push(delivery)
+      bytes += message.head.length + message.bodyBytes
+      const shown = message.body.subarray(0, form.bytesMax)
+      charge.count(COPY_COUNT * (shown.length - message.bodyBytes))
       login.caller.chargeRead(1, message.bodyBytes)
       rows.push({
         redelivered: delivery.isRedelivered,
@@ -86,7 +89,8 @@ async function get(call: Call): Promise<HttpResponse> {
         routing_key: message.key,
         message_count: host.queues.statusOf(queue).ready,
         properties: propertiesJson(broker.hosts.formats.of(message.format).propertiesOf(message)),
-        ...payloadJson(message.body, form),
+        payload_bytes: message.bodyBytes,
+        ...payloadJson(shown, form.encoding),
       })
     }
     if (mode.endsWith('_false') && !connection.isClosed) for (const each of held) each[outcome]()
@@ -104,17 +108,20 @@ function take(
   charge: Charge,
 ): Promise<{ message: QueueMessage; delivery: Delivery } | undefined> {
   const { hosts, memory } = broker
+  const isRefused = (): boolean => charge.bytes === 0 && !memory.hasRoom('deliveries', 0)
+  if (isRefused()) return Promise.reject(outOfMemory('deliveries'))
   if (!charge.hasRoom) return Promise.resolve(undefined)
   return new Promise((resolve, reject) =>
     host.queues.take(queue, {
       deliver: (stored, delivery) => {
-        if (charge.bytes === 0 && !memory.hasRoom('deliveries', 0)) {
+        // other requests may have taken the room meanwhile
+        if (isRefused()) {
           delivery.release(false)
           reject(outOfMemory('deliveries'))
           return
         }
         const message = hosts.formats.plain(stored).copy()
-        charge.count(COPY_COUNT * (message.head.length + message.bodyBytes))
+        charge.count(DELIVERY_BYTES + COPY_COUNT * (message.head.length + message.bodyBytes))
         resolve({ message, delivery })
       },
       empty: () => resolve(undefined),
@@ -122,14 +129,9 @@ function take(
   )
 }
 
-function payloadJson(
-  body: Buffer,
-  form: { readonly encoding: string; readonly bytesMax: number | undefined },
-): object {
-  const shown = body.subarray(0, form.bytesMax)
-  const isText = form.encoding === 'auto' && isUtf8(shown)
+function payloadJson(shown: Buffer, encoding: string): object {
+  const isText = encoding === 'auto' && isUtf8(shown)
   return {
-    payload_bytes: body.length,
     payload: shown.toString(isText ? 'utf8' : 'base64'),
     payload_encoding: isText ? 'string' : 'base64',
   }
