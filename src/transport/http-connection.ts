@@ -1,10 +1,15 @@
 import { messageOf } from '../base/errors.ts'
 import type { HttpEvents, HttpParser, HttpRequest, HttpResponse } from '../base/http-server.ts'
+import { InputMemory } from './memory-account.ts'
+import { SMALL_ITEM_BYTES } from './memory-budget.ts'
 import { PeerConnection } from './peer-connection.ts'
 import type { PeerLink } from './peer-link.ts'
 
 /** The parser gets this much at a time, which bounds the number of pipelined requests in memory. */
 const STEP_BYTES = 4096
+
+/** The memory of a body, as a multiple of its size: its parts, their sum, its text, and what is parsed from that. */
+const BODY_COPY_COUNT = 4
 
 export interface HttpService {
   parserOf(events: HttpEvents): HttpParser
@@ -20,6 +25,8 @@ export class HttpConnection extends PeerConnection {
   #headBytes = 0
   #bodyBytes = 0
   #wantsBody = false
+  /** The size of the body that is read, if it is known or large. Reading waits until there is memory for it. */
+  #expectedBytes = 0
   readonly #onResponded: (() => void)[] = []
   #serving: Promise<void> = Promise.resolve()
 
@@ -44,7 +51,9 @@ export class HttpConnection extends PeerConnection {
 
   /** Reads the body of the present request. Undefined if it is too large. */
   async bodyOf(request: HttpRequest, bytesMax: number): Promise<Buffer | undefined> {
-    if (Number(request.header('content-length')) > bytesMax) return undefined
+    const statedBytes = Number(request.header('content-length') ?? 0)
+    if (statedBytes > bytesMax) return undefined
+    this.#expectedBytes = statedBytes
     const parts: Buffer[] = []
     this.#wantsBody = true
     this.wake()
@@ -53,11 +62,13 @@ export class HttpConnection extends PeerConnection {
         this.#bodyBytes += part.length
         this.countMemory(part.length)
         if (this.#bodyBytes > bytesMax) return undefined
+        if (this.#bodyBytes > Math.max(statedBytes, SMALL_ITEM_BYTES)) this.#expectedBytes = bytesMax
         parts.push(part)
       }
       return Buffer.concat(parts)
     } finally {
       this.#wantsBody = false
+      this.#expectedBytes = 0
     }
   }
 
@@ -82,6 +93,8 @@ export class HttpConnection extends PeerConnection {
   protected override handleNext(): boolean {
     while (this.#unparsed.length > 0) {
       if (this.isBackedUp()) return true
+      if (this.input instanceof InputMemory && !this.input.admits(BODY_COPY_COUNT * this.#expectedBytes))
+        return false
       const step = this.#unparsed.subarray(0, STEP_BYTES)
       this.#unparsed = this.#unparsed.subarray(step.length)
       this.countMemory(-step.length)
@@ -112,6 +125,7 @@ export class HttpConnection extends PeerConnection {
     }
     this.countMemory(-this.#bodyBytes)
     this.#bodyBytes = 0
+    if (this.input instanceof InputMemory) this.input.handled()
     for (const callback of this.#onResponded.splice(0)) callback()
     this.ended()
   }

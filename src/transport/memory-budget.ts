@@ -6,8 +6,8 @@ const MIB = 1024 * 1024
 /** Without a limit for the process, only the buffers of connections have one. */
 const DEFAULT_LIMITS: MemoryLimits = { bufferBytes: 128 * MIB }
 
-/** Node.js, the code, young objects, and buffers whose size no client controls. */
-const PROGRAM_BYTES = 80 * MIB
+/** Node.js, the code, young objects, unused buffers, and those whose size no client controls. */
+const PROGRAM_BYTES = 112 * MIB
 
 /** The least for buffers, which must hold the largest requests, and for objects. */
 const [BUFFER_BYTES_MIN, OBJECT_BYTES_MIN] = [48 * MIB, 32 * MIB]

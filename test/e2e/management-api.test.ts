@@ -82,7 +82,7 @@ describe('the management API', () => {
     const { memory } = system.broker ?? assert.fail()
     const client = await channel()
     await client.assertQueue('q')
-    for (let n = 0; n < 20; n++) client.sendToQueue('q', Buffer.alloc(200_000))
+    for (let n = 0; n < 20; n++) client.sendToQueue('q', Buffer.alloc(500_000))
     await client.waitForConfirms()
     const body = { count: 20, ackmode: 'ack_requeue_true', encoding: 'base64' }
     const count = async () => (await api.expect<object[]>(200, 'guest POST queues/%2F/q/get', body)).length
@@ -91,10 +91,35 @@ describe('the management API', () => {
     const fewer = await count()
     assert.ok(fewer > 0 && fewer < 10, `${fewer} messages`)
     memory.count('deliveries', otherBytes)
-    assert.match(JSON.stringify(await api.expect(400, 'guest POST queues/%2F/q/get', body)), /memoryBytesMax/)
+    assert.match(JSON.stringify(await api.expect(503, 'guest POST queues/%2F/q/get', body)), /memoryBytesMax/)
     memory.count('deliveries', -2 * otherBytes)
     assert.equal(await count(), 20)
     await eventually(() => assert.equal(memory.usage().deliveries, 0))
+  })
+
+  it('lets large bodies wait for memory, and returns long payloads unchanged', async (t) => {
+    const { api, channel, system } = await amqpSite(t, { memoryBytesMax: '256Mi' })
+    await (await channel()).assertQueue('q')
+    const payload = `${'"ä€😀\n'.repeat(100_000)}!`
+    const message = { properties: {}, routing_key: 'q', payload, payload_encoding: 'string' }
+    const publish = () => api.expect(200, 'guest POST exchanges/%2F/amq.default/publish', message)
+    const connectionMemory = system.connectionMemory ?? assert.fail()
+    connectionMemory.count(connectionMemory.limitBytes * 0.74)
+    const published = Promise.all(Array.from({ length: 4 }, publish))
+    await eventually(() => assert.equal(connectionMemory.waitedCount, 4))
+    connectionMemory.count(-connectionMemory.limitBytes * 0.74)
+    await published
+    const payloadsOf = async (encoding: string) => {
+      const body = { count: 2, ackmode: 'ack_requeue_false', encoding }
+      const rows = await api.expect<{ payload: string }[]>(200, 'guest POST queues/%2F/q/get', body)
+      return rows.map(
+        (row) => Buffer.from(row.payload, encoding === 'auto' ? 'utf8' : 'base64').toString() === payload,
+      )
+    }
+    assert.deepEqual(
+      [...(await payloadsOf('auto')), ...(await payloadsOf('base64'))],
+      [true, true, true, true],
+    )
   })
 
   it('serves pipelined, chunked and long messages in order, and refuses bad ones, also with TLS', async (t) => {

@@ -225,6 +225,10 @@ export class TestSystem {
     }
   }
 
+  get connectionMemory(): System['connectionMemory'] | undefined {
+    return this.#brokerSystem?.connectionMemory
+  }
+
   get brokerAddress(): { host: string; port: number } {
     return { host: '127.0.0.1', port: this.#brokerPort }
   }

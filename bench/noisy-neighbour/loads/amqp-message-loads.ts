@@ -133,6 +133,19 @@ export const AMQP_MESSAGE_LOADS: Loads = {
     )
   },
 
+  async 'management-publishes'(run) {
+    await (await amqp(run)).call('queue.declare', { queue: 'posted', durable: true })
+    const message = {
+      properties: {},
+      routing_key: 'posted',
+      payload: 'p'.repeat(2_000_000),
+      payload_encoding: 'string',
+    }
+    await run.once('100 messages of 2 MB at once', () =>
+      Promise.all(times(100, () => manage(run, 'POST exchanges/%2F/amq.default/publish', message))),
+    )
+  },
+
   async 'slow-pattern'(run) {
     const [client, queue] = [await amqp(run), 'orders.shipped']
     const definition = { 'dead-letter-exchange': 'amq.fanout' }

@@ -1,7 +1,8 @@
 import { isUtf8 } from 'node:buffer'
+import { StringDecoder } from 'node:string_decoder'
 import { publishOne } from '../../../../access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
-import { Charge, DELIVERY_BYTES, outOfMemory } from '../../../../base/heap-budget.ts'
+import { Charge, DELIVERY_BYTES, lackOfMemory } from '../../../../base/heap-budget.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { WRITTEN_BYTES_MAX } from '../../../../base/written/text.ts'
 import { REFUSED, ROUTED, syncNeedOf } from '../../../../broker/exchanges/model/outcome.ts'
@@ -11,14 +12,17 @@ import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import { objectAt } from '../items/json-input.ts'
 import { propertiesJson, readMessageProperties } from '../items/properties-json.ts'
 import type { Call } from './call.ts'
-import { json, longJson } from './responses.ts'
+import { json, jsonInParts, PART_LENGTH } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 /** A get ends after the message that reaches one of these. */
 const GET_LIMITS = { count: 10_000, bytes: 16 * 1024 * 1024 }
 
-/** The memory of a message in a response, as a multiple of its size: itself, its Base64, and the JSON of that. */
-const COPY_COUNT = 4
+/** A message of a response. */
+interface Row {
+  readonly fields: object
+  readonly payload: Buffer
+}
 
 const ACK_MODES = [
   'ack_requeue_true',
@@ -62,16 +66,14 @@ async function get(call: Call): Promise<HttpResponse> {
     Math.min(fields.integer('count'), GET_LIMITS.count),
     fields.word('ackmode', ACK_MODES),
   ]
-  const form = {
-    encoding: fields.word('encoding', ['auto', 'base64']),
-    bytesMax: fields.optionalInteger('truncate'),
-  }
+  const encoding = fields.word('encoding', ['auto', 'base64'])
+  const shownBytesMax = fields.optionalInteger('truncate')
   call.permit.require('read', 'queue', call.name('queue'))
   const queue = host.queues.get(call.name('queue'), call)
   if (login.caller.quotaWaitMs('pull', [{}]) > 0)
     throw new MqError('busy', 'the quota for reads is used up; try again')
   const outcome = mode.startsWith('ack') ? 'ack' : 'reject'
-  const [rows, held]: [object[], Delivery[]] = [[], []]
+  const [rows, held]: [Row[], Delivery[]] = [[], []]
   const charge = new Charge(broker.memory, 'deliveries')
   connection.whenResponded(() => charge.close())
   try {
@@ -80,28 +82,26 @@ async function get(call: Call): Promise<HttpResponse> {
       if (!delivery || !message) break
       held.push(delivery)
       bytes += message.head.length + message.bodyBytes
-      const shown = message.body.subarray(0, form.bytesMax)
-      charge.count(COPY_COUNT * (shown.length - message.bodyBytes))
       login.caller.chargeRead(1, message.bodyBytes)
-      rows.push({
+      const shown = {
         redelivered: delivery.isRedelivered,
         exchange: message.exchange,
         routing_key: message.key,
         message_count: host.queues.statusOf(queue).ready,
         properties: propertiesJson(broker.hosts.formats.of(message.format).propertiesOf(message)),
         payload_bytes: message.bodyBytes,
-        ...payloadJson(shown, form.encoding),
-      })
+      }
+      rows.push({ fields: shown, payload: message.body.subarray(0, shownBytesMax) })
     }
     if (mode.endsWith('_false') && !connection.isClosed) for (const each of held) each[outcome]()
   } finally {
     // only the first outcome counts
     for (const each of held) each.release(false)
   }
-  return longJson(rows)
+  return jsonInParts(textsOf(rows, encoding === 'auto'))
 }
 
-/** Returns nothing if the queue is empty, or if memory is scarce. @throws MqError outOfMemory instead of an empty response */
+/** Returns nothing if the queue is empty, or if memory is scarce. @throws MqError busy instead of an empty response */
 function take(
   { broker, host }: Call,
   queue: Queue,
@@ -109,7 +109,8 @@ function take(
 ): Promise<{ message: QueueMessage; delivery: Delivery } | undefined> {
   const { hosts, memory } = broker
   const isRefused = (): boolean => charge.bytes === 0 && !memory.hasRoom('deliveries', 0)
-  if (isRefused()) return Promise.reject(outOfMemory('deliveries'))
+  const refusal = (): MqError => new MqError('busy', lackOfMemory('deliveries'))
+  if (isRefused()) return Promise.reject(refusal())
   if (!charge.hasRoom) return Promise.resolve(undefined)
   return new Promise((resolve, reject) =>
     host.queues.take(queue, {
@@ -117,11 +118,11 @@ function take(
         // other requests may have taken the room meanwhile
         if (isRefused()) {
           delivery.release(false)
-          reject(outOfMemory('deliveries'))
+          reject(refusal())
           return
         }
         const message = hosts.formats.plain(stored).copy()
-        charge.count(DELIVERY_BYTES + COPY_COUNT * (message.head.length + message.bodyBytes))
+        charge.count(DELIVERY_BYTES + message.head.length + message.bodyBytes)
         resolve({ message, delivery })
       },
       empty: () => resolve(undefined),
@@ -129,10 +130,16 @@ function take(
   )
 }
 
-function payloadJson(shown: Buffer, encoding: string): object {
-  const isText = encoding === 'auto' && isUtf8(shown)
-  return {
-    payload: shown.toString(isText ? 'utf8' : 'base64'),
-    payload_encoding: isText ? 'string' : 'base64',
+/** Converts the payloads part by part, because whole texts would take several times their memory. */
+function* textsOf(rows: readonly Row[], allowsText: boolean): Iterable<string> {
+  yield '['
+  for (const [index, { fields, payload }] of rows.entries()) {
+    const isText = allowsText && isUtf8(payload)
+    const decoder = new StringDecoder(isText ? 'utf8' : 'base64')
+    yield `${index > 0 ? ',' : ''}${JSON.stringify(fields).slice(0, -1)},"payload":"`
+    for (let at = 0; at < payload.length; at += PART_LENGTH)
+      yield JSON.stringify(decoder.write(payload.subarray(at, at + PART_LENGTH))).slice(1, -1)
+    yield `${decoder.end()}","payload_encoding":"${isText ? 'string' : 'base64'}"}`
   }
+  yield ']'
 }

@@ -6,7 +6,7 @@ import { REPLY_BY_KIND } from '../../connection/refusal.ts'
 const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' }
 
 /** A long response is created and sent in parts of this length, one in each turn. */
-const PART_LENGTH = 64 * 1024
+export const PART_LENGTH = 64 * 1024
 
 /** The status and the `error` for what an AMQP client would get. All others are 500. */
 const STATUSES: readonly (readonly [number, string, readonly ReplyName[]])[] = [
@@ -46,7 +46,12 @@ export function json(value: object, status = 200): HttpResponse {
 
 /** For a list of any length, or an object with such lists. */
 export function longJson(value: object): HttpResponse {
-  return { status: 200, headers: JSON_HEADERS, body: joined(textsOf(value)) }
+  return jsonInParts(textsOf(value))
+}
+
+/** @param texts together they are JSON */
+export function jsonInParts(texts: Iterable<string>): HttpResponse {
+  return { status: 200, headers: JSON_HEADERS, body: joined(texts) }
 }
 
 export function failure(thrown: unknown): HttpResponse {
