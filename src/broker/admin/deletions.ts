@@ -26,6 +26,9 @@ const ROUTE_AFTER_MS = 5000
 /** A deletion of several topics ends its turn at so many topics and queues with files. It syncs once for them. */
 const FOLDERS_PER_TURN = 50
 
+/** The deletion of the offsets of so many groups takes about as long as that of a folder. */
+const GROUPS_PER_FOLDER = 16
+
 /** The parts of a broker that are used here. */
 interface Broker extends PlanParts {
   readonly mappings: QueueMappings
@@ -104,7 +107,7 @@ export class Deletions implements BrokerFeature {
 
   /** Like `deleteTopicSafely` for each name, in slices. Each name is read in the turn that begins its deletion. */
   async deleteTopics(names: Iterable<string>): Promise<void> {
-    const { host, store, topics } = this.#broker
+    const { host, offsets, store, topics } = this.#broker
     const slices = new WorkSlices(host.clock)
     const part: string[] = []
     let folderCount = 0
@@ -112,6 +115,7 @@ export class Deletions implements BrokerFeature {
       this.checkTopic(name)
       part.push(name)
       folderCount += 1 + (store.queues.has(name) ? (topics.get(name)?.config.readQueueNums ?? 1) : 0)
+      folderCount += offsets.groupsOf(name).length / GROUPS_PER_FOLDER
       if (folderCount < FOLDERS_PER_TURN) continue
       folderCount = 0
       await this.#deleteTogether(part.splice(0))
