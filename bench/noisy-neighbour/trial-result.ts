@@ -89,14 +89,11 @@ export function progressOf(result: TrialResult, missed: readonly string[]): stri
 }
 
 export function reportOf(results: readonly TrialResult[]): string {
-  const figures = results.map((each) => [
+  const rows = results.map((each) => [
     each.load,
     ...Object.values(COLUMNS).map((pick) => whole(pick(each))),
+    // the progress lines have the texts of the refusals
+    each.outcome.replaceAll(/\((?!time is up|waits|\d+ ms).*?\)(?=; |$)/gs, '(refused)'),
   ])
-  const outcomes = results.map((each) => [
-    each.load,
-    whole(each.limitMiB),
-    each.outcome.replaceAll(/[|\n]/g, ' '),
-  ])
-  return `${table(['load', ...Object.keys(COLUMNS)], figures)}\n\n${table(['load', 'limit MiB', 'outcome'], outcomes)}`
+  return table(['load', ...Object.keys(COLUMNS), 'outcome'], rows)
 }
