@@ -4,6 +4,7 @@ import { beginCollection, collectEarly, collectNow, followLiveHeap } from '../..
 import type { Logger } from '../../base/host.ts'
 import { HEAP_PART } from '../../transport/memory-budget.ts'
 import { ownArguments } from '../own-command.ts'
+import { watchParent } from './parent-watch.ts'
 
 const MIB = 1024 * 1024
 
@@ -12,6 +13,9 @@ const LARGE_HEAP_PART = 0.8
 
 /** While unexplained memory helps to fill the budget, it is measured again after this time. */
 const MEASURE_MS = 30_000
+
+/** The variable with the id of the process that has started this one with a larger heap, and stands for it. */
+const PARENT_VARIABLE = 'SMALLER_HEAP_PID'
 
 interface Watched {
   readonly log: Logger
@@ -35,6 +39,10 @@ export function watchHeap(watched: Watched): void {
   if (isLimitSet && processBytes < 2 * heapBytesMax)
     process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=30')
   collectEarly(processBytes)
+  const parent = Number(process.env[PARENT_VARIABLE])
+  delete process.env[PARENT_VARIABLE]
+  // SIGKILL cannot be passed on
+  if (parent) watchParent(() => process.kill(process.pid, 'SIGKILL'), parent)
   setInterval(() => {
     const { limitBytes, percent, unexplainedBytes } = budget()
     if (unexplainedBytes > limitBytes / (percent > 50 ? 20 : 2)) beginCollection()
@@ -71,7 +79,10 @@ function startAgain(heapMiB: number): void {
   // before Node.js 22.15, this process stays as the parent, and must return its memory first
   collectNow('major')
   collectNow('major')
-  const child = spawn(process.execPath, args, { stdio: 'inherit', env })
+  const child = spawn(process.execPath, args, {
+    stdio: 'inherit',
+    env: { ...env, [PARENT_VARIABLE]: String(process.pid) },
+  })
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const)
     process.removeAllListeners(signal).on(signal, () => child.kill(signal))
   child.once('exit', (code) => process.exit(code ?? 1))

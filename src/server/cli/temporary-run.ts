@@ -1,14 +1,13 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
-import { errnoOf, MqError } from '../../base/errors.ts'
+import { MqError } from '../../base/errors.ts'
 import { dialText } from '../config/addresses.ts'
 import { isSettingVariable } from '../config/client-variables.ts'
 import { flagName } from '../config/config.ts'
 import type { CommandLine } from '../config/load-config.ts'
+import { watchParent } from './parent-watch.ts'
 import { dashboardAddress, type Started } from './startup-banner.ts'
-
-const PARENT_POLL_MS = 200
 
 /** The settings that place data. Empty: in the store. */
 const PLACES = {
@@ -59,19 +58,4 @@ export function printAddresses(started: Started): void {
     store: config.storePathRootDir,
   }
   process.stdout.write(`${JSON.stringify(line)}\n`)
-}
-
-function watchParent(onEnded: () => void): void {
-  const parent = process.ppid
-  // an orphan gets a new parent, except on Windows
-  const hasEnded = (): boolean => (process.platform === 'win32' ? !exists(parent) : process.ppid !== parent)
-  setInterval(() => hasEnded() && onEnded(), PARENT_POLL_MS).unref()
-}
-
-function exists(pid: number): boolean {
-  try {
-    return process.kill(pid, 0)
-  } catch (error) {
-    return errnoOf(error) !== 'ESRCH'
-  }
 }
