@@ -1,5 +1,6 @@
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import { endOfWholeBefore } from '../commit-log/whole-records.ts'
@@ -88,7 +89,9 @@ export class IndexScrub implements ScrubCheck {
     const walk = new LogWalk(log.files, from, undefined, BETWEEN_BYTES)
     while (walk.end < from + BETWEEN_BYTES || walk.recordCount < 2) {
       if (!walk.next() || walk.record.physicalOffset >= file.beginOffset) break
-      if (walk.record.physicalOffset > indexedAt && redispatch.keysOf(walk.record).count > 0) return true
+      // the records that a broker writes for itself, such as those of pops, have tags that it does not index
+      if (walk.record.physicalOffset <= indexedAt || isSystemTopic(walk.record.topic)) continue
+      if (redispatch.keysOf(walk.record).count > 0) return true
     }
     return false
   }

@@ -121,6 +121,18 @@ describe('The checks of queues and key index', () => {
     }
   })
 
+  it('keep an index that lacks only the tags of records that the broker has written for itself', async () => {
+    const test = new TaggedStore()
+    for (let n = 0; n < COUNT; n++) {
+      test.append({ topic: 'T', properties: { KEYS: `k${n}` } })
+      test.append({ topic: 'rmq_sys_REVIVE_LOG_c', properties: { TAGS: 'ck' }, skipsIndex: true })
+      await test.host.clock.advance(10)
+    }
+    const files = [...(test.store.index?.files ?? [])]
+    await test.scrub()
+    assert.ok(files.length > 1 && !files.some(({ isClosed }) => isClosed))
+  })
+
   it('keep an intact index that lacks checksums and gets messages meanwhile', async () => {
     const disk = stopped.afterProcessKill()
     deleteBelow(disk, ENTRY_SUMS)

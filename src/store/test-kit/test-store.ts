@@ -83,6 +83,8 @@ export interface TestMessage {
   readonly count?: number | undefined
   readonly sysFlag?: number
   readonly waitsForDisk?: boolean
+  /** Like the records that a broker writes for itself, whose tags are not in the key index. */
+  readonly skipsIndex?: boolean
 }
 
 export interface AppendResult {
@@ -140,6 +142,7 @@ export class TestStore {
       tagsCode: store.tagsCode.of(message.topic, this.#properties, this.host.clock.nowMs()),
     })
     draft.keys.collect(topic.keyHash, this.#properties)
+    if (message.skipsIndex) draft.keys.count = 0
     const waiter = {
       appended: (
         outcome: AppendOutcome,
