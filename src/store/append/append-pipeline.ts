@@ -26,7 +26,7 @@ const SMALL_RESERVE_BYTES = 8 * 1024 * 1024
 
 /**
  * Maximum number of bytes that a Raft group has not committed; twice as many for small messages. It limits
- * the memory that each member needs for them.
+ * the memory that each member needs for them. A broker with less than 512 MiB allows less.
  */
 const UNCOMMITTED_BYTES_MAX = 24 * 1024 * 1024
 
@@ -423,7 +423,9 @@ export class AppendPipeline {
     if (this.groupRefusal !== undefined) throw new MqError('notWritable', this.groupRefusal)
     const isSmall = bytes <= SMALL_BYTES
     this.#checkWritable(isSmall ? SMALL_RESERVE_BYTES : 0)
-    if (this.#isRevocable) this.#checkCommitted(isSmall ? 2 * UNCOMMITTED_BYTES_MAX : UNCOMMITTED_BYTES_MAX)
+    if (!this.#isRevocable) return
+    const bytesMax = Math.min(UNCOMMITTED_BYTES_MAX, this.undurableBytesMax / 2)
+    this.#checkCommitted(isSmall ? bytesMax + UNCOMMITTED_BYTES_MAX : bytesMax)
   }
 
   #checkCommitted(bytesMax: number): void {
