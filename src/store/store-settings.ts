@@ -129,5 +129,6 @@ export function checkStoreSettings(settings: StoreSettings): void {
  */
 export function undurableBytesOf(processBytes: number): number {
   const MIB = 1024 * 1024
-  return Math.min(Math.max((processBytes - 128 * MIB) / 8, 16 * MIB), 512 * MIB)
+  const leastBytes = Math.min(processBytes / 8, 16 * MIB)
+  return Math.min(Math.max((processBytes - 128 * MIB) / 8, leastBytes), 512 * MIB)
 }

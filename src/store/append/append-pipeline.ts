@@ -442,7 +442,7 @@ export class AppendPipeline {
       unwrittenBytes - UNWRITTEN_BYTES_MAX,
       undurableBytes - this.undurableBytesMax,
     )
-    if (beyondBytes > reserveBytes) {
+    if (beyondBytes > Math.min(reserveBytes, this.undurableBytesMax / 2)) {
       throw new MqError('busy', `the disk is too slow: ${undurableBytes} bytes are not synced yet`)
     }
   }
