@@ -203,7 +203,6 @@ const pureModules = new Set([
   'node:zlib',
   'node:crypto',
   'node:buffer',
-  'node:string_decoder',
   'node:diagnostics_channel',
   'node:util',
   'node:path',

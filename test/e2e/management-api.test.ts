@@ -100,7 +100,7 @@ describe('the management API', () => {
   it('lets large bodies wait for memory, and returns long payloads unchanged', async (t) => {
     const { api, channel, system } = await amqpSite(t, { memoryBytesMax: '256Mi' })
     await (await channel()).assertQueue('q')
-    const payload = `${'"ä€😀\n'.repeat(100_000)}!`
+    const payload = `\uFEFF${'"ä€😀\n'.repeat(100_000)}!`
     const message = { properties: {}, routing_key: 'q', payload, payload_encoding: 'string' }
     const publish = () => api.expect(200, 'guest POST exchanges/%2F/amq.default/publish', message)
     const connectionMemory = system.connectionMemory ?? assert.fail()

@@ -25,8 +25,8 @@ const SMALL_BYTES = 64 * 1024
 const SMALL_RESERVE_BYTES = 8 * 1024 * 1024
 
 /**
- * Maximum number of bytes that a Raft group has not committed; twice as many for small messages. It limits
- * the memory that each member needs for them. A broker with less than 512 MiB allows less.
+ * Maximum number of bytes that a Raft group has not committed. It limits the memory that each member needs for them,
+ * so a broker with less than 512 MiB allows fewer. Small messages may exceed the limit by this many.
  */
 const UNCOMMITTED_BYTES_MAX = 24 * 1024 * 1024
 

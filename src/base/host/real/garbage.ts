@@ -55,6 +55,10 @@ export function trimMemorySoon(droppedBytes = 0): void {
   if (hasGrown) collectGarbageSoon()
 }
 
+type Collect = (options?: { type: 'minor' }) => void
+
+let collect: Collect | undefined
+
 /** Collects garbage at once, which stops the event loop. `minor` frees only young objects, and takes a few milliseconds. */
 export function collectNow(type: 'minor' | 'major'): void {
   if (!collect) {
@@ -65,10 +69,6 @@ export function collectNow(type: 'minor' | 'major'): void {
   if (type === 'minor') collect({ type })
   else collect()
 }
-
-type Collect = (options?: { type: 'minor' }) => void
-
-let collect: Collect | undefined
 
 const CHECK_MS = 20
 
@@ -84,7 +84,7 @@ export class Growth {
     this.#stepBytes = stepBytes
   }
 
-  /** @param isWanted if false, the growth goes on adding up */
+  /** @param isWanted while it returns false, nothing is due, and the lowest value is kept */
   isDue(bytes: number, isWanted: () => boolean): boolean {
     this.#leastBytes = Math.min(this.#leastBytes, bytes)
     if (bytes - this.#leastBytes < this.#stepBytes || !isWanted()) return false
@@ -105,8 +105,9 @@ export function collectEarly(processBytes: number): void {
   const isAbove = (part: number) => (): boolean => process.memoryUsage.rss() > processBytes * part
   let isYoungFixed = false
   setInterval(() => {
-    if (isYoungFixed !== spaceOf('new_space').space_size >= stepBytes) {
-      isYoungFixed = !isYoungFixed
+    const isYoungFull = spaceOf('new_space').space_size >= stepBytes
+    if (isYoungFull !== isYoungFixed) {
+      isYoungFixed = isYoungFull
       v8.setFlagsFromString(`--semi-space-growth-factor=${isYoungFixed ? 1 : 2}`)
     }
     const { external_memory: bufferBytes, used_heap_size: heapBytes } = v8.getHeapStatistics()

@@ -1,5 +1,4 @@
 import { isUtf8 } from 'node:buffer'
-import { StringDecoder } from 'node:string_decoder'
 import { publishOne } from '../../../../access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { Charge, DELIVERY_BYTES, lackOfMemory } from '../../../../base/heap-budget.ts'
@@ -12,11 +11,14 @@ import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import { objectAt } from '../items/json-input.ts'
 import { propertiesJson, readMessageProperties } from '../items/properties-json.ts'
 import type { Call } from './call.ts'
-import { json, jsonInParts, PART_LENGTH } from './responses.ts'
+import { json, jsonInParts } from './responses.ts'
 import { type Route, route } from './route.ts'
 
 /** A get ends after the message that reaches one of these. */
 const GET_LIMITS = { count: 10_000, bytes: 16 * 1024 * 1024 }
+
+/** A multiple of 3, so that the Base64 of the parts is that of the whole. */
+const PART_BYTES = 48 * 1024
 
 /** A message of a response. */
 interface Row {
@@ -132,14 +134,18 @@ function take(
 
 /** Converts the payloads part by part, because whole texts would take several times their memory. */
 function* textsOf(rows: readonly Row[], allowsText: boolean): Iterable<string> {
+  const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
   yield '['
   for (const [index, { fields, payload }] of rows.entries()) {
     const isText = allowsText && isUtf8(payload)
-    const decoder = new StringDecoder(isText ? 'utf8' : 'base64')
     yield `${index > 0 ? ',' : ''}${JSON.stringify(fields).slice(0, -1)},"payload":"`
-    for (let at = 0; at < payload.length; at += PART_LENGTH)
-      yield JSON.stringify(decoder.write(payload.subarray(at, at + PART_LENGTH))).slice(1, -1)
-    yield `${decoder.end()}","payload_encoding":"${isText ? 'string' : 'base64'}"}`
+    for (let at = 0; at < payload.length; at += PART_BYTES) {
+      const part = payload.subarray(at, at + PART_BYTES)
+      yield isText
+        ? JSON.stringify(decoder.decode(part, { stream: true })).slice(1, -1)
+        : part.toString('base64')
+    }
+    yield `","payload_encoding":"${isText ? 'string' : 'base64'}"}`
   }
   yield ']'
 }

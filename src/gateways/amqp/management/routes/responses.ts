@@ -6,7 +6,7 @@ import { REPLY_BY_KIND } from '../../connection/refusal.ts'
 const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' }
 
 /** A long response is created and sent in parts of this length, one in each turn. */
-export const PART_LENGTH = 64 * 1024
+const PART_LENGTH = 64 * 1024
 
 /** The status and the `error` for what an AMQP client would get. All others are 500. */
 const STATUSES: readonly (readonly [number, string, readonly ReplyName[]])[] = [
