@@ -9,6 +9,7 @@ export interface Feature {
 export const CATALOGUE: Feature = { name: 'catalogue', level: 7 }
 export const CONSUMER_PROTOCOL: Feature = { name: 'consumer-protocol', level: 8 }
 export const SHARE_GROUPS: Feature = { name: 'share-groups', level: 8 }
+export const QUEUE_RULES: Feature = { name: 'queue-rules', level: 12 }
 
 /** What a program supports. Replicas send it in their handshake. */
 export interface Release {
@@ -34,6 +35,7 @@ export const RELEASE: Release = {
     'jms',
     'kafka-cluster',
     'long-names',
+    'queue-rules',
     'queues',
     'segments',
     'separate-retries',
