@@ -8,6 +8,7 @@ import { ConnectionServer } from '../../transport/connection-server.ts'
 import type { PeerConnection } from '../../transport/peer-connection.ts'
 import type { PeerLink } from '../../transport/peer-link.ts'
 import type { Gateway } from './gateway.ts'
+import { IgnoredLog } from './ignored.ts'
 import { PassedClients, type RelayContext } from './passed-clients.ts'
 
 /** What the connections of each `HostGateway` share. */
@@ -16,6 +17,7 @@ export interface HostParts {
   readonly access: AccessControl
   readonly turn: Turn
   readonly log: Logger
+  readonly ignored: IgnoredLog
   readonly passed: PassedClients
   /** About the largest body that was delivered lately. */
   largestBytes: number
@@ -40,6 +42,7 @@ export abstract class HostGateway<Peer extends HostPeer, Own extends object> imp
     this.parts = {
       ...{ ...own, access, broker, turn },
       log: new SparseLog(host.log, host.clock),
+      ignored: new IgnoredLog(host.log),
       passed: new PassedClients(context),
       largestBytes: 0,
     }

@@ -1,0 +1,25 @@
+import type { Logger } from '../../base/host.ts'
+
+/** Clients can choose names, such as those of unknown options. */
+const [NAMES_MAX, NAME_LENGTH_MAX] = [256, 120]
+
+/** Logs each kind of request that a gateway accepts and does not act on, once per start. */
+export class IgnoredLog {
+  readonly #log: Logger
+  readonly #logged = new Set<string>()
+
+  constructor(log: Logger) {
+    this.#log = log
+  }
+
+  /**
+   * @param request names its kind and its protocol, such as `the STOMP header transformation`
+   * @param fields identify the first client that has sent it
+   */
+  note(request: string, fields: object = {}): void {
+    const name = request.slice(0, NAME_LENGTH_MAX)
+    if (this.#logged.has(name) || this.#logged.size >= NAMES_MAX) return
+    this.#logged.add(name)
+    this.#log.warn({ ...fields, request: name }, 'a request of a client has no effect; this is logged once')
+  }
+}
