@@ -64,10 +64,10 @@ describe('a STOMP connection', () => {
       client.connection.write(Buffer.from('\r\n'))
       await stomp.expect(client)
     }
-    assert.ok(client.text.endsWith(`\0${'\n'.repeat(6)}`))
+    assert.ok(client.text.endsWith(`\0\n${'\n'.repeat(6)}`))
     await stomp.pass(3)
     await stomp.expect(client, 'ERROR unavailable', 'closed')
-    assert.ok(without.text.endsWith('\0') && !without.isClosed)
+    assert.ok(without.text.endsWith('\0\n') && !without.isClosed)
   })
 
   it('has the permissions of its user, also after a change [sweep]', async (t) => {

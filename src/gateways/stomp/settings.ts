@@ -1,4 +1,4 @@
-import { dialedAddress, dynamic, integer, type ValuesOf, word } from '../../base/setting.ts'
+import { dialedAddress, dynamic, flag, integer, type ValuesOf, word } from '../../base/setting.ts'
 import { originsSetting } from '../../transport/websocket/origins.ts'
 import { jmsSettings } from '../jms/model/settings.ts'
 
@@ -18,6 +18,9 @@ export const stompSettings = {
       ['none', 'CN', 'DN'] as const,
       'user of a STOMP client with a verified certificate and no login header: its common name or its distinguished name',
     ),
+  ),
+  stompTrailingLineFeed: dynamic(
+    flag(true, "whether a line feed follows each STOMP frame over TCP, which PHP's extension needs"),
   ),
   stompWebSocketOrigins: originsSetting('STOMP'),
   ...jmsSettings,

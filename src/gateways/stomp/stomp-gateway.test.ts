@@ -19,6 +19,27 @@ describe('STOMP messages', () => {
     assert.deepEqual(headers, { ...sent, subscription: 's', destination: Q, expires: '0' })
   })
 
+  it('end with a line feed, unless a setting turns that off', async (t) => {
+    for (const stompTrailingLineFeed of [true, false]) {
+      const stomp = await TestStomp.open(t, { stomp: { stompTrailingLineFeed } })
+      const client = await stomp.subscriber(Q)
+      client.publish(Q, ['a'])
+      await stomp.expect(client, 'a')
+      assert.deepEqual(client.text.match(/\0\n?/g), Array(2).fill(stompTrailingLineFeed ? '\0\n' : '\0'))
+    }
+  })
+
+  it('follow the receipt of their subscription, also if that waits for a sync', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const client = await stomp.connect()
+    const release = stomp.holdSyncs()
+    client.publish(Q, ['a'], { persistent: 'true' })
+    client.send('SUBSCRIBE', { id: 's', destination: Q, receipt: 'r' })
+    await stomp.expect(client)
+    release()
+    await stomp.expect(client, 'RECEIPT r', 'a')
+  })
+
   it('follow priority, expiry and delay', async (t) => {
     const stomp = await TestStomp.open(t)
     const sender = await stomp.connect()
@@ -40,7 +61,7 @@ describe('STOMP messages', () => {
     const stomp = await TestStomp.open(t)
     const cases = [
       ['/topic/a.>', '/exchange/amq.topic/a.b.c', '/topic/a.b.c'],
-      ['/topic/a.#', `/topic/b,a.b`, T],
+      ['/topic/a.#', '/topic/b,/topic/a.b', T],
       ['/exchange/amq.direct/a%2Fb', '/exchange/amq.direct/a%2fb', '/exchange/amq.direct/a%2Fb'],
       [Q, '/amq/queue/q', Q],
       ['/amq/queue/q', 'q', Q],

@@ -13,6 +13,7 @@ const packages = {
   javac: 'openjdk-17-jdk-headless',
   mvn: 'maven',
   go: 'golang-go',
+  php: 'php-cli and php-stomp',
   initdb: 'postgresql',
   postgres: 'postgresql',
   psql: 'postgresql-client',

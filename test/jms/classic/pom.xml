@@ -27,6 +27,12 @@
       <artifactId>activemq-stomp</artifactId>
       <version>6.1.8</version>
     </dependency>
+    <!-- STOMP needs it for the list of scheduled messages -->
+    <dependency>
+      <groupId>com.thoughtworks.xstream</groupId>
+      <artifactId>xstream</artifactId>
+      <version>1.4.21</version>
+    </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>

@@ -1,13 +1,17 @@
 import { join } from 'node:path'
 import { SuiteKit } from '../../client-kit/suite-kit.mjs'
+import { requireTools } from '../../connectors/runner/tools.mjs'
 import { matrixSuite } from '../matrix/suite.mjs'
 import { rheaChecks } from '../rhea/checks.mjs'
 import { RheaScene } from '../rhea/scene.mjs'
+import { stompChecks } from '../stomp/checks.mjs'
 import { chromiumChecks } from '../stomp/chromium.mjs'
+import { StompScene } from '../stomp/scene.mjs'
 import { FOLDER, withBroker } from './brokers.mjs'
 
 const kit = new SuiteKit({ folder: 'test/jms', withBroker })
 const rheaKit = new SuiteKit({ folder: 'test/jms', withBroker, Scene: RheaScene })
+const stompKit = new SuiteKit({ folder: 'test/jms', withBroker, Scene: StompScene })
 const also = ['JmsChecks', 'ContentChecks']
 
 export function suitesWith(kills) {
@@ -23,6 +27,7 @@ export function suitesWith(kills) {
     { ...rheaKit.scenes('rhea', rheaChecks), isTernmqOnly: true },
     kit.java('mixed', 'MixedChecks'),
     matrixSuite,
+    { ...stompKit.scenes('stomp', stompChecks), needs: [() => requireTools(['php'])] },
     kit.java('relay', 'RelayChecks'),
     { ...kit.scenes('chromium', chromiumChecks), isTernmqOnly: true },
     kit.java('kills', 'KillChecks', killing),

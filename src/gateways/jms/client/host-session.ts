@@ -150,6 +150,10 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     return refusalOf(error, this.parts.log)
   }
 
+  ignore(request: string): void {
+    this.parts.ignored.note(request, { peer: this.peer.address, vhost: this.host.name })
+  }
+
   /** Consumers take turns, or the first one could fill the window each time. */
   resumeConsumers(): void {
     const [first] = this.consumers

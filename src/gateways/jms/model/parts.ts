@@ -38,4 +38,6 @@ export interface Session extends Actor {
   readonly isEnded: boolean
   /** Logs and audits an error. */
   refusalOf(error: unknown): Refusal
+  /** See `IgnoredLog`. */
+  ignore(request: string): void
 }

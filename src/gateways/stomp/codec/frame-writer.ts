@@ -4,7 +4,8 @@ import { frameOf, Opcode } from '../../../transport/websocket/frames.ts'
 import { linesIn, type Version } from './headers.ts'
 
 const NO_BODY: Buffer = Buffer.alloc(0)
-const HEART_BEAT = Buffer.from('\n')
+const LF = 10
+const HEART_BEAT = Buffer.of(LF)
 
 /**
  * Over WebSocket, each frame and each heart-beat is one message, and text if it can be. Older versions of stomp.js read
@@ -13,6 +14,8 @@ const HEART_BEAT = Buffer.from('\n')
 export class StompWriter {
   version: Version = '1.0'
   isWebSocket = false
+  /** Whether a line feed follows each frame, except over WebSocket. PHP's extension reads a frame only with it. */
+  addsLineFeed = true
   readonly #peer: Pick<PeerConnection, 'markDirty' | 'output'>
 
   constructor(peer: Pick<PeerConnection, 'markDirty' | 'output'>) {
@@ -25,10 +28,11 @@ export class StompWriter {
     const head = `${command}\n${linesIn(this.version, lines)}\n`
     const bytes = Buffer.byteLength(head) + body.length + 1
     if (this.isWebSocket) output.append(frameOf(isUtf8(body) ? Opcode.TEXT : Opcode.BINARY, bytes))
-    output.reserve(bytes)
+    output.reserve(bytes + 1)
     output.at += output.buffer.write(head, output.at)
     output.append(body)
     output.buffer[output.at++] = 0
+    if (this.addsLineFeed && !this.isWebSocket) output.buffer[output.at++] = LF
     this.#peer.markDirty()
   }
 

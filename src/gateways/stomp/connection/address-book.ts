@@ -6,6 +6,8 @@ import { lineOf } from '../codec/headers.ts'
 import { type Client, entryBytes } from './parts.ts'
 
 const TEMPORARY = /^\/temp-(queue|topic)\//
+/** In RabbitMQ's addresses, a comma is part of the name. */
+const LIST = /^(?!\/)|^\/((remote-)?temp-)?(queue|topic)\//
 
 /** Translates the addresses of one connection, which has its own names for its temporary destinations. */
 export class AddressBook {
@@ -22,16 +24,14 @@ export class AddressBook {
     return address.startsWith('/temp-queue/') && !this.#temporary.has(address)
   }
 
-  /** Commas join queues and topics. A name without a prefix has the kind of the first. */
-  resolve(list: string): Destination[] {
-    const prefix = list.includes(',') && /^\/(queue|topic)\//.exec(list)?.[0]
-    if (!prefix) return [this.#resolveOne(list)]
-    const addresses = list.split(',').map((each) => each.trim())
-    if (addresses.length > DESTINATIONS_MAX)
+  /** Commas join queues and topics. A name without a prefix is a queue, also after a topic. */
+  resolve(given: string): Destination[] {
+    const list = given.includes('?') && LIST.test(given) ? this.#withoutOptions(given) : given
+    if (!list.includes(',') || !LIST.test(list)) return [this.#resolveOne(list)]
+    const names = list.split(',').flatMap((each) => each.trim() || [])
+    if (names.length > DESTINATIONS_MAX)
       throw new Refusal('destination', `a list has at most ${DESTINATIONS_MAX} destinations`)
-    return addresses.map((each) =>
-      this.#resolveOne(/^(\/|(queue|topic):\/\/)/.test(each) ? each : prefix + each),
-    )
+    return Array.from(new Set(names), (each) => this.#resolveOne(each))
   }
 
   /** Returns the address as other connections must write it. */
@@ -42,6 +42,14 @@ export class AddressBook {
   lineOf(destination: Destination): string {
     const own = isTemporary(destination) && this.#ownAddresses.get(destination.name)
     return lineOf('destination', own || addressOf(destination))
+  }
+
+  /** ActiveMQ removes the options that its own client would read. */
+  #withoutOptions(address: string): string {
+    const at = address.search(/\?(consumer|producer)\.\w+=/)
+    if (at < 0) return address
+    this.#client.ignore('an option in a STOMP destination')
+    return address.slice(0, at)
   }
 
   #resolveOne(address: string): Destination {

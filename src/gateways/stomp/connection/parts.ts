@@ -1,10 +1,7 @@
 import type { JmsClient } from '../../jms/client/jms-client.ts'
 
-/** Its answer closes the connection. */
-export const DISCONNECTED: unique symbol = Symbol('disconnected')
-
-/** The value of a header `receipt`. */
-export type Receipt = string | typeof DISCONNECTED
+/** The value of a header `receipt`, or a function that is called after the earlier receipts. */
+export type Receipt = string | (() => void)
 
 export type Client = JmsClient<Receipt>
 

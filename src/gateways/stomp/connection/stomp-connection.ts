@@ -9,7 +9,7 @@ import { StompWriter } from '../codec/frame-writer.ts'
 import { flagOf, type Headers, lineOf, linesOf, VERSIONS } from '../codec/headers.ts'
 import type { StompSettings } from '../settings.ts'
 import { replayOf, termsOf, WEB_SOCKET_HEADER } from './handshake.ts'
-import { DISCONNECTED, entryBytes, type Receipt } from './parts.ts'
+import { entryBytes, type Receipt } from './parts.ts'
 import { StompSession } from './stomp-session.ts'
 
 const HEAD_BYTES_MAX = 64 * 1024
@@ -30,18 +30,19 @@ export class StompConnection extends JmsConnection<Receipt> {
   constructor(link: PeerLink, parts: JmsParts, settings: StompSettings) {
     super(link, parts)
     this.#settings = settings
+    this.#writer.addsLineFeed = settings.stompTrailingLineFeed
     this.start()
   }
 
   override answer(receipts: readonly Receipt[], refusal: Refusal | undefined): void {
     if (this.isOver) return
     if (refusal) {
-      this.#refusedReceipt = receipts.find((each) => each !== DISCONNECTED)
+      this.#refusedReceipt = receipts.find((each) => typeof each === 'string')
       this.fail(refusal)
       return
     }
     for (const receipt of receipts) {
-      if (receipt === DISCONNECTED) this.end()
+      if (typeof receipt === 'function') receipt()
       else {
         this.countKept(-receipt.length)
         this.#writer.write('RECEIPT', lineOf('receipt-id', receipt))

@@ -9,7 +9,7 @@ import type { StompWriter } from '../codec/frame-writer.ts'
 import { flagOf, type Headers, integerOf, required } from '../codec/headers.ts'
 import { stompFormat, storedHead } from '../codec/stomp-format.ts'
 import { AddressBook } from './address-book.ts'
-import { type Client, DISCONNECTED, entryBytes } from './parts.ts'
+import { type Client, entryBytes } from './parts.ts'
 import { Subscribers } from './subscribers.ts'
 
 const NO_BYTES = Buffer.alloc(0)
@@ -46,7 +46,7 @@ export class StompSession {
     else {
       this.#apply(command, headers)
       this.#client.confirm(receipt)
-      if (command === 'DISCONNECT') this.#client.confirm(DISCONNECTED)
+      if (command === 'DISCONNECT') this.#client.confirm(() => this.#client.peer.end())
     }
   }
 
@@ -88,15 +88,8 @@ export class StompSession {
 
   #subscribe(headers: Headers, receipt: string | undefined): void {
     const client = this.#client
-    const opening = this.#subscribers.subscribe(headers)
-    if (opening)
-      void client.peer.exclusive(
-        opening.then(
-          () => client.confirm(receipt),
-          (error) => client.refuse(receipt, error),
-        ),
-      )
-    else client.confirm(receipt)
+    const opening = this.#subscribers.subscribe(headers, receipt)
+    if (opening) void client.peer.exclusive(opening.catch((error) => client.refuse(receipt, error)))
   }
 
   #begin(name: string): void {

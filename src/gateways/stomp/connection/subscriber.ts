@@ -28,19 +28,23 @@ export class Subscriber implements Sink {
   isOpen = false
   readonly #owner: Owner
   readonly #line: string
+  #isStarted = false
 
-  constructor(owner: Owner, order: StompOrder) {
+  /** Clients take the next frame for the receipt, so the messages wait for it. */
+  constructor(owner: Owner, order: StompOrder, receipt: string | undefined) {
     this.order = order
     this.#owner = owner
     this.#line = lineOf('subscription', order.tag)
     this.consumer = owner.client.consume(order, this)
     this.isOpen = true
-    this.consumer.resume()
-    if (order.isBrowser) this.consumer.whenDry(() => this.#endBrowsing())
+    owner.client.confirm(receipt)
+    if (receipt === undefined) this.#start()
+    else owner.client.confirm(() => this.#start())
   }
 
   get credit(): number {
-    return this.isOpen ? (this.order.prefetch || Number.POSITIVE_INFINITY) - this.consumer.held.count : 0
+    if (!this.isOpen || !this.#isStarted) return 0
+    return (this.order.prefetch || Number.POSITIVE_INFINITY) - this.consumer.held.count
   }
 
   deliver(message: QueueMessage, { destination, expiresMs, redeliveries, tag }: Dispatch): number {
@@ -79,6 +83,13 @@ export class Subscriber implements Sink {
   close(): void {
     this.isOpen = false
     this.consumer.close(undefined, (tag) => this.#owner.ackIds.delete(tag))
+  }
+
+  #start(): void {
+    if (!this.isOpen) return
+    this.#isStarted = true
+    this.consumer.resume()
+    if (this.order.isBrowser) this.consumer.whenDry(() => this.#endBrowsing())
   }
 
   /** @param lines begin with the message id */

@@ -28,13 +28,13 @@ export class Subscribers {
   }
 
   /** @returns a promise if the subscription opens later */
-  subscribe(headers: Headers): Promise<void> | undefined {
+  subscribe(headers: Headers, receipt: string | undefined): Promise<void> | undefined {
     const order = orderOf(headers, this.addresses.resolve(required(headers, 'destination')))
     if (this.#implicit.has(order.address)) this.#close(order.address)
     if (this.#byId.get(order.tag)?.isOpen)
       throw new Refusal('invalid', 'the id of the subscription is in use')
     this.#prepareQueues(order, flagOf(headers, 'auto-delete') ?? false)
-    return this.client.whenPrepared(order, () => this.#open(order))
+    return this.client.whenPrepared(order, () => this.#open(order, receipt))
   }
 
   /** RabbitMQ's clients get replies without SUBSCRIBE. That of an ActiveMQ client replaces this subscription. */
@@ -88,9 +88,9 @@ export class Subscribers {
     return address
   }
 
-  #open(order: StompOrder): void {
+  #open(order: StompOrder, receipt?: string): void {
     this.#close(order.tag)
-    this.#byId.set(order.tag, new Subscriber(this, order))
+    this.#byId.set(order.tag, new Subscriber(this, order, receipt))
     this.client.peer.chargeOf('consumers').count(bytesOf(order))
   }
 
