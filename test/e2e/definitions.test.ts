@@ -142,6 +142,45 @@ describe('definitions', () => {
     )
   })
 
+  it('are durable unless they say otherwise', async (t) => {
+    const { api } = await amqpSite(t)
+    const items = [{ name: 'kept' }, { name: 'passing', durable: false }]
+    await api.expect(204, 'guest POST definitions/%2F', { queues: items, exchanges: items })
+    for (const kind of ['queues', 'exchanges'])
+      for (const { durable = true, name } of items)
+        assert.deepEqual(await api.expect(200, `guest GET ${kind}/%2F/${name}?columns=durable`), { durable })
+  })
+
+  it('of RabbitMQ 3 keep their meaning at the start', async (t) => {
+    const folder = testFolder(t)
+    const [vhost, quorum] = ['/', { 'x-queue-type': 'quorum' }]
+    const queues = [
+      { vhost, name: 'classic' },
+      { vhost, name: 'quorum', arguments: quorum },
+    ]
+    const policies = [{ vhost, name: 'ha', pattern: '', definition: { 'ha-mode': 'all', 'max-length': 3 } }]
+    writeFileSync(`${folder}/a.json`, JSON.stringify({ rabbit_version: '3.8.2', policies }))
+    writeFileSync(`${folder}/b.json`, JSON.stringify({ queues }))
+    const { api } = await amqpSite(t, { amqpDefinitionsFile: folder })
+    await eventually(() => api.expect(200, 'guest GET queues/%2F/quorum'))
+    assert.deepEqual(await api.expect(200, 'guest GET queues?columns=effective_policy_definition'), [
+      { effective_policy_definition: { 'max-length': 3 } },
+      { effective_policy_definition: { 'delivery-limit': -1 } },
+    ])
+  })
+
+  it('warn of a choice that the file does not show', async (t) => {
+    const { api } = await amqpSite(t)
+    const { problems } = await api.expect<DefinitionsReport>(200, 'guest POST definitions/%2F', {
+      rabbit_version: '3.13.7',
+      policies: ['a', 'b'].map((name) => ({ name, pattern: '', definition: { expires: 900_000 } })),
+      exchanges: [{ name: 'x' }],
+      queues: [{ name: 'q', arguments: { 'x-queue-type': 'quorum', 'x-expires': 800_000 } }],
+    })
+    assert.equal(problems.length, 3)
+    assert.match(JSON.stringify(problems), /NServiceBus.*may have chosen b.*x-expires applies/)
+  })
+
   it('are reported with their first problems and a count', async (t) => {
     const { api } = await amqpSite(t)
     const queues = times(1000, (n) => ({ vhost: 'missing', name: `q${n}` }))
@@ -240,6 +279,26 @@ describe('ternmq import from a management API', () => {
       assert.ok(message && !message.fields.redelivered, name)
     }
     assert.match(out, /length limit.*auto-delete/s)
+  })
+
+  it('fails, and moves nothing, if a queue would drop more than at the source', async (t) => {
+    const [source, target] = [await amqpSite(t), await amqpSite(t)]
+    const from = await source.channel()
+    await from.assertQueue('q')
+    from.sendToQueue('q', Buffer.from('a'))
+    await from.waitForConfirms()
+    await target.api.expect(201, 'guest PUT policies/%2F/p', { pattern: '', definition: { 'max-length': 9 } })
+    const run = (...more: string[]) =>
+      new TestCli().run('import', source.api.url, '--api', target.api.url, '--take', ...more)
+    const { error, out } = await run()
+    assert.match(
+      out,
+      /messages 0.*Not taken: limits of queue 'q'.*max-length is not set in RabbitMQ, but 9 here/s,
+    )
+    assert.match(error, /not complete/)
+    const forced = await run('--ignore-differences')
+    assert.match(forced.out, /messages 1.*Warning: limits of queue 'q'.*max-length/s)
+    assert.equal(forced.error, '')
   })
 
   it('reads a quorum queue only when its delivery limit is lifted', async (t) => {

@@ -8,12 +8,15 @@ import { type TestEnd, testFolder } from './test-end.ts'
 
 export const RABBITMQ_VERSION = '4.2.5'
 
-const INSTALLED = join(CACHE, `rabbitmq-${RABBITMQ_VERSION}`)
+/** The last release with mirrored queues. It is a source of imports. */
+export const RABBITMQ_3_VERSION = '3.13.7'
 
 /** Idle schedulers do not spin, as RabbitMQ recommends for shared cores. Erlang's own port is on loopback. */
 const ERLANG_FLAGS = '+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}'
 
 export interface RabbitmqOptions {
+  /** Default: `RABBITMQ_VERSION`. */
+  readonly version?: string | undefined
   readonly plugins?: readonly ('management' | 'consistent_hash_exchange' | 'auth_mechanism_ssl')[]
   /** Further lines of rabbitmq.conf. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
@@ -27,7 +30,19 @@ export interface RabbitmqOptions {
 
 /** Installs RabbitMQ from conda-forge with micromamba, unless the cache has it. */
 export function installRabbitmq(): Promise<void> {
-  return installFromConda(`rabbitmq-server=${RABBITMQ_VERSION}`, INSTALLED)
+  return install(RABBITMQ_VERSION)
+}
+
+export function installRabbitmq3(): Promise<void> {
+  return install(RABBITMQ_3_VERSION)
+}
+
+function install(version: string): Promise<void> {
+  return installFromConda(`rabbitmq-server=${version}`, folderOf(version))
+}
+
+function folderOf(version: string): string {
+  return join(CACHE, `rabbitmq-${version}`)
 }
 
 /** One node of the real RabbitMQ on free loopback ports, with the user `guest`. It is killed at the end of the test. */
@@ -39,13 +54,15 @@ export class Rabbitmq {
   readonly dir: string
   readonly #t: TestEnd
   readonly #ports: Ports
+  readonly #installed: string
   #process: ServerProcess | undefined
 
-  private constructor(t: TestEnd, ports: Ports, dir: string | undefined) {
+  private constructor(t: TestEnd, ports: Ports, version: string, dir: string | undefined) {
     // a test context runs its steps in order, and the data must outlive the process
     t.after(() => this.kill())
     this.#t = t
     this.#ports = ports
+    this.#installed = folderOf(version)
     this.port = ports.broker
     this.tlsPort = ports.spare
     this.managementPort = ports.http
@@ -53,8 +70,9 @@ export class Rabbitmq {
   }
 
   static async start(t: TestEnd, options: RabbitmqOptions = {}): Promise<Rabbitmq> {
-    await installRabbitmq()
-    const node = new Rabbitmq(t, await freePorts(), options.dir)
+    const { dir, version = RABBITMQ_VERSION } = options
+    await install(version)
+    const node = new Rabbitmq(t, await freePorts(), version, dir)
     await node.#configure(options)
     // otherwise RabbitMQ starts Erlang's port mapper as a daemon, which outlives the test
     const mapper = node.#spawn('bin/epmd')
@@ -107,7 +125,7 @@ export class Rabbitmq {
   #spawn(program: string): ServerProcess {
     const { dir } = this
     const environment = {
-      PATH: `${join(INSTALLED, 'bin')}:${process.env.PATH}`,
+      PATH: `${join(this.#installed, 'bin')}:${process.env.PATH}`,
       HOME: dir,
       LANG: 'C.UTF-8',
       ERL_EPMD_ADDRESS: '127.0.0.1',
@@ -123,6 +141,6 @@ export class Rabbitmq {
       // makes the start script replace itself with the VM, so that signals and the process id refer to the VM
       RUNNING_UNDER_SYSTEMD: 'true',
     }
-    return new ServerProcess(this.#t, [], { argv: [join(INSTALLED, program)], environment, cwd: dir })
+    return new ServerProcess(this.#t, [], { argv: [join(this.#installed, program)], environment, cwd: dir })
   }
 }

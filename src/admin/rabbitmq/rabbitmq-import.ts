@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { flag, type InputOf, text } from '../option.ts'
 import { done, JsonOnly, type Output, type VerbContext } from '../verb.ts'
+import { type ComparedQueue, differencesOf, keyOf, queuesAt } from './compare-queues.ts'
 import { countsText, importDefinitions, reportOutput } from './definitions.ts'
 import { LIFTING_POLICY } from './delivery-limit.ts'
 import { apiOptions, ManagementApi, pathOf, urlOf } from './management-api.ts'
@@ -12,6 +13,7 @@ export const rabbitmqOptions = {
   ignoreDeliveryLimit: flag(
     'with --take: also read quorum queues that can drop messages if this command is killed',
   ),
+  ignoreDifferences: flag('only warn of queues whose limits in TernMQ can drop messages that RabbitMQ keeps'),
   sourceAmqp: text(
     'url',
     "RabbitMQ's AMQP port for --take. Default: the port that it reports, at the host of the source",
@@ -35,8 +37,15 @@ export async function importRabbitmq(context: VerbContext, input: Input): Promis
     throw new MqError('invalidParameter', 'The source is also the target. Name TernMQ with --api.')
   const amqp = input.take ? await amqpUrlOf(source, input.sourceAmqp) : undefined
   const all = await source.json<Record<string, unknown>>(pathOf('definitions', vhost))
+  const version = String(all.rabbit_version)
+  const isCopied = ({ name }: ComparedQueue): boolean => !name.startsWith(SHELTER_PREFIX)
+  const queues = (await queuesAt(source, vhost)).filter(isCopied)
+  // RabbitMQ 3 exports no type for a classic queue, which would then get the default type of its host
+  const types = new Map(queues.map((queue) => [keyOf(queue), queue.type]))
   if (Array.isArray(all.queues))
-    all.queues = all.queues.filter(({ name }: { name: string }) => !name.startsWith(SHELTER_PREFIX))
+    all.queues = all.queues
+      .filter(isCopied)
+      .map((queue) => ({ type: types.get(keyOf({ vhost, ...queue })), ...queue }))
   if (Array.isArray(all.parameters))
     all.parameters = all.parameters.filter(({ name }: { name: string }) => name !== LIFTING_POLICY)
   target.spareLogin = source.login
@@ -50,10 +59,14 @@ export async function importRabbitmq(context: VerbContext, input: Input): Promis
     const found = Object.fromEntries(lists.map(([name, { length }]) => [name, length]))
     return done(`The source has: ${countsText(found)}. Nothing was changed.`, { found: new JsonOnly(found) })
   }
-  const definitions = Object.fromEntries(lists)
+  const definitions = { rabbit_version: version, ...Object.fromEntries(lists) }
   const report = await importDefinitions(target, vhost, Buffer.from(JSON.stringify(definitions)))
+  for (const difference of differencesOf(queues, await queuesAt(target, vhost), version)) {
+    const isFailure = difference.isFailure && !input.ignoreDifferences
+    const remedy = isFailure ? '. Correct its policies, or add --ignore-differences' : ''
+    report.problems.push({ ...difference, reason: difference.reason + remedy, isFailure })
+  }
   if (!amqp) return reportOutput(report, 'The messages stay in RabbitMQ. To move them, add --take.')
-  const version = String(all.rabbit_version)
   await takeMessages({ amqp, context, ignoreDeliveryLimit, report, source, target, version, vhost })
   return reportOutput(report)
 }

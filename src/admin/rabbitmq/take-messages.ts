@@ -61,7 +61,9 @@ export async function takeMessages(job: Job): Promise<void> {
     for (const queue of ofHost) {
       if (context.signal.aborted) break
       const title = itemTitle('queue', queue.name, vhost)
-      const reason = failed.has(title) ? 'its definition was not taken' : await moveQueue(job, host, queue)
+      const reason = [title, `limits of ${title}`].some((item) => failed.has(item))
+        ? 'its definition was not taken, or differs'
+        : await moveQueue(job, host, queue)
       if (reason !== undefined)
         report.problems.push({ item: `messages of ${title}`, reason, isFailure: true })
     }

@@ -4,7 +4,7 @@ import type { PolicyKind } from './model/change.ts'
 import type { Policy } from './model/definitions.ts'
 import { inertSettings } from './rules/inert-settings.ts'
 import { hasJmsSetting } from './rules/jms-rules.ts'
-import { checkPolicy } from './rules/policy-list.ts'
+import { checkPolicy, type PolicyTarget } from './rules/policy-list.ts'
 
 /** A policy may grow by this much in a full broker too, so that an operator can add a limit to it. */
 const SMALL_CHANGE_BYTES = 1024
@@ -27,6 +27,12 @@ export class HostPolicies {
 
   find(name: string): Policy | undefined {
     return this.#state.rules.lists[this.#kind].find(name)
+  }
+
+  /** Returns the two best policies for a name if they have the same priority. The first one applies. */
+  tied(target: PolicyTarget, name: string): string[] {
+    const [first, second] = this.#state.rules.lists[this.#kind].matches(target, name)
+    return first && second?.priority === first.priority ? [first.name, second.name] : []
   }
 
   /** @returns whether it is new */

@@ -4,9 +4,10 @@ import { readFileSync } from 'node:fs'
 import { connect } from 'amqplib'
 import { eventually } from '#ternmq/test/harness/eventually.ts'
 import { apiSteps, ManagementClient } from '#ternmq/test/harness/management-client.ts'
-import { installRabbitmq } from '#ternmq/test/harness/rabbitmq.ts'
+import { installRabbitmq, installRabbitmq3, RABBITMQ_3_VERSION } from '#ternmq/test/harness/rabbitmq.ts'
 import { TestCli } from '#ternmq/test/harness/test-cli.ts'
 import { withBroker } from '../runner/brokers.mjs'
+import { importKeepsMeaning } from './meaning.mjs'
 
 const DEFINITIONS = readFileSync(new URL('../../fixtures/definitions.json', import.meta.url))
 
@@ -15,25 +16,34 @@ const OWN_FIELDS =
   /^(node|cluster_state|protocols|product_\w+|\w+_version|password_hash|messages\w*|message_(bytes\w*|stats)|consumers|\w*policy\w*)$/
 
 /** They run in this order on the same brokers. */
-const checks = { responses, take }
+const checks = {
+  responses,
+  take,
+  'import-4': (tested, reference) => importKeepsMeaning(tested, reference, 4),
+  'import-3': (tested, _, dir) =>
+    withBroker({ kind: 'rabbitmq', dir, hasQuickStatistics: true, version: RABBITMQ_3_VERSION }, (source) =>
+      importKeepsMeaning(tested, withClient(source), 3),
+    ),
+}
 
 export const managementSuite = {
   name: 'management',
-  needs: [installRabbitmq],
+  needs: [installRabbitmq, installRabbitmq3],
   isTernmqOnly: true,
   names: () => Object.keys(checks),
   run: ({ dir, kind, checks: wanted, report }) =>
-    withBroker({ kind: 'rabbitmq', dir }, (reference) =>
+    withBroker({ kind: 'rabbitmq', dir, hasQuickStatistics: true }, (reference) =>
       withBroker({ kind, dir }, async (tested) => {
-        const sides = [tested, reference].map((broker) => ({
-          ...broker,
-          api: new ManagementClient(broker.managementPort),
-        }))
+        const sides = [tested, reference].map(withClient)
         for (const [name, check] of Object.entries(checks))
           if (wanted.length === 0 || wanted.includes(name))
-            await report.check(`management ${name}`, () => check(...sides))
+            await report.check(`management ${name}`, () => check(...sides, dir))
       }),
     ),
+}
+
+function withClient(broker) {
+  return { ...broker, api: new ManagementClient(broker.managementPort) }
 }
 
 async function responses(tested, reference) {

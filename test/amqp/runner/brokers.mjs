@@ -9,6 +9,8 @@ import { traitsOf } from '../differences.mjs'
 
 const starts = { ternmq: startTernmq, rabbitmq: startRabbitmq }
 
+const QUICK_STATISTICS = { collect_statistics_interval: 500, quorum_tick_interval: 500 }
+
 const CA = join(certificates, 'ca.pem')
 
 /** Settings with the same effect on both brokers. */
@@ -48,7 +50,7 @@ const SETUPS = {
  *     killAndStart()              kill -9, and a start with the same ports and data
  *     traits                      its values in differences.mjs
  *     env                         environment variables for the test programs
- * @param options `kind`, `dir`, `setup`, and for TernMQ `shape`. With `raft`, the addresses are those of a follower
+ * @param options `kind`, `dir`, `setup`, for RabbitMQ `version` and `hasQuickStatistics`, and for TernMQ `shape`. With `raft`, the addresses are those of a follower
  */
 export async function withBroker({ kind, setup = 'plain', ...options }, use) {
   const ending = new Ending()
@@ -73,13 +75,14 @@ async function startTernmq(t, options) {
   return { port: ports.broker, tlsPort: ports.broker, managementPort: ports.http, server }
 }
 
-async function startRabbitmq(t, { dir, settings }) {
+async function startRabbitmq(t, { dir, hasQuickStatistics, settings, version }) {
   const server = await Rabbitmq.start(t, {
-    dir: join(dir, 'rabbitmq'),
+    version,
+    dir: join(dir, `rabbitmq${version ?? ''}`),
     plugins: ['management', 'consistent_hash_exchange', 'auth_mechanism_ssl'],
     tls: { cert: tlsServer.tlsServerCertPath, key: tlsServer.tlsServerKeyPath },
-    // by default, RabbitMQ looks for late acknowledgements once a minute
-    advanced: { channel_tick_interval: 500 },
+    // by default, RabbitMQ looks for late acknowledgements once a minute, and has statistics after 5 s
+    advanced: { channel_tick_interval: 500, ...(hasQuickStatistics && QUICK_STATISTICS) },
     settings,
   })
   return { ...server, server }

@@ -43,11 +43,7 @@ export class PolicyList {
   }
 
   put(policy: Policy): void {
-    // RabbitMQ lets a policy with queue-version match all types
-    const keys = Object.keys(policy.definition).filter((key) => key !== 'queue-version')
-    const fits = (target: PolicyTarget): boolean =>
-      target === 'exchange' || keys.every((key) => isSettingOf(target, key))
-    const targets = TARGETS.get(policy.applyTo)?.filter(fits) ?? []
+    const targets = targetsOf(policy)
     this.#byName.set(policy.name, { policy, pattern: new NamePattern(policy.pattern), targets })
     this.#ranked = undefined
   }
@@ -59,21 +55,35 @@ export class PolicyList {
 
   /** Returns the matching policy with the highest priority, and of those the first by name. */
   match(target: PolicyTarget, name: string): Policy | undefined {
+    const [first] = this.matches(target, name)
+    return first
+  }
+
+  /** In the order of `match`. */
+  *matches(target: PolicyTarget, name: string): Iterable<Policy> {
     this.#ranked ??= [...this.#byName.values()].sort(
       ({ policy: a }, { policy: b }) => b.priority - a.priority || (a.name < b.name ? -1 : 1),
     )
     for (const { pattern, policy, targets } of this.#ranked) {
       if (!targets.includes(target)) continue
       const isFound = pattern.search(name)
-      if (isFound) return policy
+      if (isFound) yield policy
       if (isFound === undefined)
         this.#log.warn(
           { policy: policy.name, skipped: name },
           'a policy is skipped for one name because its pattern is too slow; simplify it',
         )
     }
-    return undefined
   }
+}
+
+/** Returns what a policy can match. A key excludes the queues that do not have it. */
+export function targetsOf({ applyTo, definition }: Pick<Policy, 'applyTo' | 'definition'>): PolicyTarget[] {
+  // RabbitMQ lets a policy with queue-version match all types
+  const keys = Object.keys(definition).filter((key) => key !== 'queue-version')
+  const fits = (target: PolicyTarget): boolean =>
+    target === 'exchange' || keys.every((key) => isSettingOf(target, key))
+  return TARGETS.get(applyTo)?.filter(fits) ?? []
 }
 
 /** @throws MqError invalidParameter */

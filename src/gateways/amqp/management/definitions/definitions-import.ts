@@ -5,6 +5,7 @@ import type { MemoryKind } from '../../../../base/heap-budget.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
 import type { WrittenFile } from '../../../../base/written/text.ts'
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
+import type { Table } from '../../../../broker/exchanges/model/table.ts'
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import {
@@ -16,6 +17,7 @@ import {
 import { readJson } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
+import { Rabbitmq3Policies } from './rabbitmq-3.ts'
 import { SECTIONS, type Section } from './sections.ts'
 
 /** Clients see no part of so many items of virtual hosts before the whole, such as an exchange without its bindings. */
@@ -36,8 +38,8 @@ const ITEM_FAULTS: readonly ErrorKind[] = [
   'outOfMemory',
 ]
 
-/** The entries of a file, by the name of their list. */
-export type Definitions = ReadonlyMap<string, readonly FastJsonObject[]>
+/** The entries of a file, by the name of their list, and the version of RabbitMQ that it names. */
+export type Definitions = ReadonlyMap<string, readonly Table[]> & { readonly version?: string | undefined }
 
 type Entry = readonly [Section, JsonFields]
 
@@ -58,11 +60,11 @@ interface Importer {
 /** @throws MqError of the file's kind */
 export function readDefinitions(file: WrittenFile): Definitions {
   const { whole } = readJson(file)
-  const lists = new Map<string, FastJsonObject[]>()
+  const lists = new Map<string, Table[]>()
   for (const [name, value] of Object.entries(whole)) {
     const isList =
       Array.isArray(value) && value.every((item) => item instanceof Object && !Array.isArray(item))
-    if (isList) lists.set(name, value as FastJsonObject[])
+    if (isList) lists.set(name, value as Table[])
     else if (value !== null && isSection(name))
       throw new MqError(file.kind, `${file.path}: ${name} must be a list of objects`)
   }
@@ -71,7 +73,8 @@ export function readDefinitions(file: WrittenFile): Definitions {
       file.kind,
       `${file.path} has no section of RabbitMQ's definitions, such as queues or users`,
     )
-  return lists
+  const version = whole.rabbit_version ?? whole.rabbitmq_version
+  return Object.assign(lists, { version: typeof version === 'string' ? version : undefined })
 }
 
 export function hasUsers(file: Definitions): boolean {
@@ -95,6 +98,7 @@ export class DefinitionsImport {
   /** The number of failures and of warnings in each section, and the problem for those that are not listed. */
   readonly #noted = new Map<string, { count: number; rest?: DefinitionProblem }>()
   readonly #slices: WorkSlices
+  #version: string | undefined
 
   constructor({ accounts, broker, cluster }: Target, importer: Importer) {
     this.#target = { accounts, broker, cluster }
@@ -108,7 +112,12 @@ export class DefinitionsImport {
    * @throws MqError invalidParameter or outOfMemory if there is no room for all that is new. Only the start has
    *   changed something then: it takes virtual hosts and users first
    */
-  async run(files: readonly Definitions[]): Promise<DefinitionsReport> {
+  async run(given: readonly Definitions[]): Promise<DefinitionsReport> {
+    this.#version = given.find(({ version }) => version)?.version
+    const policies = new Rabbitmq3Policies(given, this.#version, (item, reason) =>
+      this.#note('policies', { item, reason, isFailure: false }),
+    )
+    const files = [...given.map((file) => policies.rewritten(file)), policies.additions()]
     for (const wait of this.#importing(files)) if (wait) await this.#after(wait)
     for (const [group, lists] of this.#foreign) await this.#forward(group, lists)
     this.#conclude(files)
@@ -286,6 +295,7 @@ export class DefinitionsImport {
         host: () => this.#target.broker.hosts.get(hostName()),
         users: this.#users,
         leftUsers: this.#leftUsers,
+        version: this.#version,
         warn: note,
       })
       if (result instanceof Promise) return result.then(count, leave)
@@ -328,7 +338,7 @@ function* entriesOf(files: readonly Definitions[], sections: readonly Section[])
   for (const section of sections)
     for (const file of files)
       for (const [index, item] of (file.get(section.name) ?? []).entries())
-        yield [section, new JsonFields(item, `${section.name}[${index}]`)]
+        yield [section, new JsonFields(item as FastJsonObject, `${section.name}[${index}]`)]
 }
 
 function isItemFault(error: unknown): error is MqError {

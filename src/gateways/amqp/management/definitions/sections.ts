@@ -12,6 +12,7 @@ import {
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
 import type { Binding } from '../../../../broker/exchanges/model/definitions.ts'
 import { inertSettings } from '../../../../broker/exchanges/rules/inert-settings.ts'
+import type { PolicyTarget } from '../../../../broker/exchanges/rules/policy-list.ts'
 import { completed } from '../../../../broker/exchanges/rules/queue-arguments.ts'
 import { SETTINGS } from '../../../../broker/exchanges/rules/settings.ts'
 import { storedText } from '../../../../broker/exchanges/rules/value-checks.ts'
@@ -23,6 +24,7 @@ import type { Target } from '../items/target.ts'
 import { readBinding, readExchange, readHost, readPolicy, readQueue } from '../items/topology-json.ts'
 import type { UserEditor } from '../items/user-editor.ts'
 import { readCredential } from '../items/user-json.ts'
+import { isBefore } from './rabbitmq-3.ts'
 
 /** One entry of a section, with what its import needs. */
 export interface Item extends Target {
@@ -31,6 +33,8 @@ export interface Item extends Target {
   /** See `Importer.group`. */
   readonly group: string | undefined
   readonly users: UserEditor
+  /** Of the RabbitMQ that has written the file. */
+  readonly version: string | undefined
   /** Users of the file that were not taken. Another user with such a name must not get their permissions. */
   readonly leftUsers: Set<string>
   /** The name of its virtual host, which can be on another group. */
@@ -201,7 +205,10 @@ function takePolicy(
   kind: 'policies' | 'operatorPolicies',
   value: JsonFields,
 ): void {
-  const policy = readPolicy(fields.text('name'), value)
+  // an operator policy has no keys for exchanges
+  const isIdle = kind === 'operatorPolicies' && !value.has('apply-to')
+  if (isIdle) warn('it has no apply-to, so it matches no queue, as in RabbitMQ')
+  const policy = { ...readPolicy(fields.text('name'), value), ...(isIdle && { applyTo: 'exchanges' }) }
   const entries = Object.entries(policy.definition)
   const known = entries.filter(([key]) => SETTINGS.has(key))
   const unknown = Object.keys(policy.definition).filter((key) => !SETTINGS.has(key) && !key.startsWith('ha-'))
@@ -214,24 +221,46 @@ function takePolicy(
   if (unknown.length > 0) throw unsupported(`it was taken without ${unknown.join(', ')}: such keys`)
 }
 
-function takeExchange({ fields, host }: Item): void {
+function takeExchange(item: Item): void {
+  const { fields, host } = item
   const [{ exchanges }, name] = [host(), fields.text('name')]
   // RabbitMQ exports its own exchanges for logs and events. A binding to a missing one is still reported
   if (name.startsWith('amq.rabbitmq.')) return
-  if (!isBuiltIn(name) || !exchanges.find(name)) exchanges.declare(readExchange(name, fields))
+  if (!isBuiltIn(name) || !exchanges.find(name)) exchanges.declare(readExchange(name, fields, true))
+  warnOfTies(item, 'exchange', name)
 }
 
-function takeQueue({ actor, fields, host, warn }: Item): void {
-  const queue = readQueue(fields.text('name'), fields)
+function takeQueue(item: Item): void {
+  const { actor, fields, host, version, warn } = item
+  const queue = readQueue(fields.text('name'), fields, true)
   if (queue.name === '') throw new MqError('invalidParameter', 'its name is empty')
   if (queue.name.startsWith('amq.')) {
     warn('left out, because RabbitMQ has named it for one client')
     return
   }
-  host().queues.declare(queue, actor)
+  const { queues } = host()
+  const declared = queues.declare(queue, actor)
   const inert = inertSettings(queue.arguments, 'x-')
   if (inert.length > 0) warn(`no effect: ${inert.join(', ')}`)
-  if (!fields.has('durable')) warn('it has no field durable, so a restart deletes it')
+  const type = queues.typeOf(declared)
+  warnOfTies(item, type, queue.name)
+  const isShortened = (): boolean =>
+    Number(queue.arguments['x-expires']) < Number(queues.policiesOf(declared).definition.expires)
+  if (type === 'quorum' && isBefore(version, 400) && isShortened())
+    warn('x-expires applies here, but RabbitMQ 3 has preferred the longer expires of its policy')
+}
+
+/** A file does not say which of two policies with the same priority RabbitMQ has chosen. */
+function warnOfTies({ host, warn }: Item, target: PolicyTarget, name: string): void {
+  for (const policies of [host().policies, host().operatorPolicies]) {
+    const [first, second] = policies.tied(target, name)
+    const hasEffect = (each = ''): boolean =>
+      target !== 'exchange' || policies.find(each)?.definition['alternate-exchange'] !== undefined
+    if (second && (hasEffect(first) || hasEffect(second)))
+      warn(
+        `the policy ${first} applies here, but RabbitMQ may have chosen ${second}, which has the same priority`,
+      )
+  }
 }
 
 /** Undefined for a binding that is left out. */

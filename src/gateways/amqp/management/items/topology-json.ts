@@ -34,12 +34,13 @@ export function hostJson({
   return { name, ...metadata, metadata }
 }
 
-export function readQueue(name: string, fields: JsonFields): QueueDefinition {
+/** @param isDurable the default. As in RabbitMQ, it is true in definitions, and false for a PUT */
+export function readQueue(name: string, fields: JsonFields, isDurable = false): QueueDefinition {
   const { 'x-queue-type': given, ...others } = tableAt(fields, 'arguments')
   const type = [given, fields.optionalText('type')].find((each) => !NO_TYPE.includes(each))
   return {
     name,
-    ...readLifetime(fields),
+    ...readLifetime(fields, isDurable),
     isExclusive: false,
     arguments: type ? { ...others, 'x-queue-type': type } : others,
   }
@@ -49,9 +50,16 @@ export function queueJson(queue: QueueDefinition & { readonly type: string }): T
   return { ...declaredJson(queue), arguments: { ...queue.arguments, 'x-queue-type': queue.type } }
 }
 
-export function readExchange(name: string, fields: JsonFields): ExchangeDefinition {
+/** See `readQueue`. */
+export function readExchange(name: string, fields: JsonFields, isDurable = false): ExchangeDefinition {
   const [type, isInternal] = [fields.text('type', 'direct'), fields.flag('internal', false)]
-  return { name, type, ...readLifetime(fields), isInternal, arguments: tableAt(fields, 'arguments') }
+  return {
+    name,
+    type,
+    ...readLifetime(fields, isDurable),
+    isInternal,
+    arguments: tableAt(fields, 'arguments'),
+  }
 }
 
 export function exchangeJson(exchange: ExchangeDefinition): Table {
@@ -83,8 +91,11 @@ export function policyJson({ applyTo, definition, pattern, priority }: Policy): 
   return { pattern, 'apply-to': applyTo, definition, priority }
 }
 
-function readLifetime(fields: JsonFields): Pick<QueueDefinition, 'isAutoDelete' | 'isDurable'> {
-  return { isDurable: fields.flag('durable', false), isAutoDelete: fields.flag('auto_delete', false) }
+function readLifetime(
+  fields: JsonFields,
+  isDurable: boolean,
+): Pick<QueueDefinition, 'isAutoDelete' | 'isDurable'> {
+  return { isDurable: fields.flag('durable', isDurable), isAutoDelete: fields.flag('auto_delete', false) }
 }
 
 function declaredJson({

@@ -1,0 +1,125 @@
+// Definitions of RabbitMQ 3 mean something else under the rules of RabbitMQ 4, which TernMQ follows.
+import { isTable, type Table, type Value } from '../../../../broker/exchanges/model/table.ts'
+import { type PolicyTarget, targetsOf } from '../../../../broker/exchanges/rules/policy-list.ts'
+import { itemTitle } from '../../../../protocol/model/definitions-report.ts'
+
+/** The lists of a file, by their names. Their items are not checked yet. */
+type Lists = ReadonlyMap<string, readonly Table[]>
+
+type Warn = (item: string, reason: string) => void
+
+/** A policy with such a key skipped these queues, before this version: `unsupported_policies` in RabbitMQ's source. */
+const SKIPS: readonly { key: RegExp; types: readonly PolicyTarget[]; before: number }[] = [
+  { key: /^ha-/, types: ['quorum', 'stream'], before: Number.POSITIVE_INFINITY },
+  { key: /^queue-leader-locator$/, types: ['classic'], before: 400 },
+  { key: /^queue-leader-locator$|^message-ttl$/, types: ['quorum'], before: 310 },
+]
+
+const APPLY_TO = {
+  classic: 'classic_queues',
+  quorum: 'quorum_queues',
+  stream: 'streams',
+  exchange: 'exchanges',
+} as const
+
+const NO_LIMIT = { 'delivery-limit': -1 }
+
+/**
+ * Only an operator policy lifts the default limit and leaves both arguments and policies as they are. Their
+ * limits still apply, because the lower one does.
+ */
+const LIFTING = {
+  component: 'operator_policy',
+  name: 'rabbitmq-3-delivery-limit',
+  value: { pattern: '.*', 'apply-to': APPLY_TO.quorum, priority: -1_000_000, definition: NO_LIMIT },
+}
+
+/** Whether a version such as `3.13.7` is before 100 * major + minor. A missing one counts as the latest. */
+export function isBefore(version: string | undefined, limit: number): boolean {
+  const [, major = 999, minor] = /^(\d+)\.(\d+)/.exec(version ?? '') ?? []
+  return 100 * Number(major) + Number(minor ?? 0) < limit
+}
+
+/** Rewrites the policies of one import, so that each queue keeps its policy and its delivery limit. */
+export class Rabbitmq3Policies {
+  readonly #version: string | undefined
+  readonly #warn: Warn
+  /** The virtual hosts that get `LIFTING`. */
+  readonly #lifted = new Set<Value | undefined>()
+  readonly #hasExchangePolicies: boolean
+
+  constructor(files: readonly Lists[], version: string | undefined, warn: Warn) {
+    const all = (name: string): Table[] => files.flatMap((file) => file.get(name) ?? [])
+    this.#version = version
+    this.#warn = warn
+    this.#hasExchangePolicies = all('policies').some(
+      ({ definition }) => isTable(definition) && 'alternate-exchange' in definition,
+    )
+    if (!isBefore(version, 400)) return
+    for (const { arguments: table, type, vhost } of all('queues'))
+      if (type === 'quorum' || (isTable(table) && table['x-queue-type'] === 'quorum')) this.#lifted.add(vhost)
+    for (const { metadata, name, ...host } of all('vhosts'))
+      if ({ ...(isTable(metadata) && metadata), ...host }.default_queue_type === 'quorum')
+        this.#lifted.add(name)
+  }
+
+  rewritten(file: Lists): Lists {
+    const policies = (file.get('policies') ?? []).flatMap((policy) =>
+      this.#split(policy, policy, false).map(([name, fields]) => ({ ...fields, name })),
+    )
+    const parameters = (file.get('parameters') ?? []).flatMap((item): Table[] =>
+      item.component === LIFTING.component && isTable(item.value)
+        ? this.#split(item, item.value, true).map(([name, value]) => ({ ...item, name, value }))
+        : [item],
+    )
+    return new Map([...file, ['policies', policies], ['parameters', parameters]])
+  }
+
+  /** One more file. */
+  additions(): Lists {
+    const parameters = [...this.#lifted].map((vhost = null) => ({ ...LIFTING, vhost }))
+    for (const { name, vhost } of parameters)
+      this.#warn(
+        itemTitle('operator policy', name, nameIn(vhost)),
+        'added, because the quorum queues of RabbitMQ 3 have no default delivery limit. NServiceBus starts only without this policy, and sets its own',
+      )
+    return new Map([['parameters', parameters]])
+  }
+
+  /** @returns the names and fields of the policies that replace one: itself, or one for each type that it has matched */
+  #split({ name = null, vhost }: Table, fields: Table, isOperator: boolean): [Value, Table][] {
+    const { definition } = fields
+    const applyTo = isOperator ? fields['apply-to'] : fields['apply-to'] || 'all'
+    if (!isTable(definition) || typeof name !== 'string' || typeof applyTo !== 'string')
+      return [[name, fields]]
+    const matched = targetsOf({ applyTo, definition })
+    const skipped = SKIPS.flatMap(({ before, key, types }) =>
+      isBefore(this.#version, before) && Object.keys(definition).some((each) => key.test(each)) ? types : [],
+    )
+    // this one hides `LIFTING`, because a queue has only one operator policy
+    const lifts = isOperator && this.#lifted.has(vhost) && !('delivery-limit' in definition)
+    if (!matched.some((type) => skipped.includes(type) || (lifts && type === 'quorum')))
+      return [[name, fields]]
+    // at an exchange, it can only set an alternate exchange, or hide a policy that does
+    if (isOperator || !this.#hasExchangePolicies) skipped.push('exchange')
+    const types = matched.filter((type) => !skipped.includes(type))
+    this.#warn(
+      itemTitle(isOperator ? 'operator policy' : 'policy', name, nameIn(vhost)),
+      types.length > 0
+        ? `taken as one policy for each type that it has matched in RabbitMQ 3: ${types.join(', ')}`
+        : 'left out, because it has matched no type of queue in RabbitMQ 3',
+    )
+    return types.map((type, index) => [
+      index === 0 ? name : `${name}.${APPLY_TO[type]}`,
+      {
+        ...fields,
+        'apply-to': APPLY_TO[type],
+        definition: lifts && type === 'quorum' ? { ...definition, ...NO_LIMIT } : definition,
+      },
+    ])
+  }
+}
+
+function nameIn(value: Value | undefined): string | undefined {
+  return typeof value === 'string' ? value.slice(0, 255) : undefined
+}
