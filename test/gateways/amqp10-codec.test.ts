@@ -89,7 +89,10 @@ const CHANGED = {
 const MESSAGES = BODIES.map((body) => codec.encode({ ...KEPT, ...CHANGED, body }))
 
 function stored(bytes: Buffer): QueueMessage {
-  return new IncomingMessage(DISPATCH.destination).read(new Reader(bytes), 0).message
+  return new IncomingMessage(DISPATCH.destination, {
+    checked: (address) => address,
+    note: () => undefined,
+  }).read(new Reader(bytes), 0).message
 }
 
 /** As it is, and through the types of JMS. */
@@ -97,7 +100,7 @@ function delivered(message: QueueMessage): Buffer[] {
   return [true, false].map((isOwn) => {
     const writer = new Writer()
     const { at, buffer, end } = isOwn
-      ? writeOwn(writer, message, DISPATCH, 0)
+      ? writeOwn(writer, { message }, DISPATCH, 0)
       : writeConverted(writer, { message, format }, DISPATCH, 0)
     return writer.raw(buffer, at, end).bytes
   })
@@ -140,7 +143,8 @@ describe('the messages of AMQP 1.0', () => {
         { kind: 'exchange', exchange: name },
       ] as const) {
         const destination = { ...place, name }
-        assert.deepEqual(destinationOf(addressOf(destination), kindCodeOf(destination)), destination)
+        const { isStrict: _, ...read } = destinationOf(addressOf(destination), kindCodeOf(destination))
+        assert.deepEqual(read, destination)
       }
   })
 

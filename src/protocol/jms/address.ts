@@ -7,6 +7,9 @@ export const SCHEMES: readonly string[] = ['queue://', 'topic://', 'temp-queue:/
 
 export type Kind = (typeof KINDS)[number]
 
+/** With `isStrict`, a send follows RabbitMQ's rules: it creates no queue, and the lack of a route is reported. */
+export type Address = Destination & { readonly isStrict?: boolean }
+
 const PATH = /^\/(?:queues\/([^/]+)|exchanges\/([^/]*)(?:\/(.*))?)$/s
 
 /** @param kind applies to a name without a scheme */

@@ -6,12 +6,21 @@ import static interop.Jms.*;
 import jakarta.jms.*;
 
 import java.io.FileInputStream;
+import java.net.Socket;
+import java.net.URI;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.util.List;
+import java.util.function.BooleanSupplier;
 
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
+
+import org.apache.qpid.proton.Proton;
+import org.apache.qpid.proton.amqp.Symbol;
+import org.apache.qpid.proton.amqp.messaging.*;
+import org.apache.qpid.proton.amqp.transport.ReceiverSettleMode;
+import org.apache.qpid.proton.engine.Transport;
 
 /** Checks of Qpid JMS. Arguments: the names of checks. Default: all. */
 public final class QpidChecks {
@@ -21,6 +30,7 @@ public final class QpidChecks {
         check("shared", name -> shared(name, false));
         check("shared-durable", name -> shared(name, true));
         check("delivery-delay", QpidChecks::deliveryDelay);
+        check("open-and-attach", QpidChecks::openAndAttach);
         check("prefetch-0", QpidChecks::prefetchZero);
         check("closed-connection", QpidChecks::closedConnection);
         check("presettled", new ContentChecks(with("jms.presettlePolicy.presettleAll=true&amqp.saslLayer=false"),
@@ -28,6 +38,8 @@ public final class QpidChecks {
         check("uuid-ids", new ContentChecks(with("jms.messageIDPolicy.messageIDType=UUID"), PULLING)::replies);
         // the test servers of ActiveMQ have no certificate
         if (System.getenv("BROKER_KIND").equals("ternmq")) check("tls", QpidChecks::tls);
+        // ActiveMQ takes such an address for the name of a queue
+        if (System.getenv("BROKER_KIND").equals("ternmq")) check("rabbitmq-addresses", QpidChecks::rabbitAddresses);
         new JmsChecks(qpid(AMQP_URL)).add();
         run(names);
     }
@@ -73,6 +85,64 @@ public final class QpidChecks {
         }
     }
 
+    /** Reads the frames with Proton, the engine of Qpid JMS. */
+    private static void openAndAttach(String name) throws Exception {
+        var delayed = new Symbol[] {Symbol.valueOf("DELAYED_DELIVERY")};
+        var connection = Proton.connection();
+        connection.setContainer(name);
+        var transport = Proton.transport();
+        transport.sasl().client();
+        transport.sasl().setMechanisms("ANONYMOUS");
+        transport.bind(connection);
+        connection.open();
+        var session = connection.session();
+        session.open();
+        var sender = session.sender("sender");
+        var target = new Target();
+        target.setDynamic(true);
+        sender.setSource(new Source());
+        sender.setTarget(target);
+        sender.setDesiredCapabilities(delayed);
+        sender.setReceiverSettleMode(ReceiverSettleMode.SECOND);
+        var receiver = session.receiver("receiver");
+        var source = new Source();
+        source.setAddress(name);
+        source.setDefaultOutcome(Released.getInstance());
+        source.setOutcomes(Accepted.DESCRIPTOR_SYMBOL, Released.DESCRIPTOR_SYMBOL);
+        receiver.setSource(source);
+        receiver.setTarget(new Target());
+        sender.open();
+        receiver.open();
+        exchangeUntil(transport, () -> sender.getRemoteTarget() != null && receiver.getRemoteSource() != null);
+        for (var kind : List.of("queue", "topic"))
+            equal(connection.getRemoteProperties().get(Symbol.valueOf(kind + "-prefix")), kind + "://");
+        equal(sender.getRemoteOfferedCapabilities(), delayed);
+        equal(sender.getRemoteReceiverSettleMode(), ReceiverSettleMode.FIRST);
+        var node = (Target) sender.getRemoteTarget();
+        equal(node.getDynamicNodeProperties().get(Symbol.valueOf("lifetime-policy")), DeleteOnClose.getInstance());
+        equal(node.getCapabilities(), new Symbol[] {Symbol.valueOf("temporary-queue")});
+        var stated = (Source) receiver.getRemoteSource();
+        equal(stated.getDefaultOutcome(), source.getDefaultOutcome());
+        equal(stated.getOutcomes(), source.getOutcomes());
+    }
+
+    private static void exchangeUntil(Transport transport, BooleanSupplier isDone) throws Exception {
+        var uri = URI.create(AMQP_URL);
+        try (var socket = new Socket(uri.getHost(), uri.getPort())) {
+            while (!isDone.getAsBoolean()) {
+                for (int count; (count = transport.pending()) > 0; transport.pop(count)) {
+                    var bytes = new byte[count];
+                    transport.head().get(bytes);
+                    socket.getOutputStream().write(bytes);
+                }
+                int next = socket.getInputStream().read();
+                equal(next >= 0, true);
+                transport.tail().put((byte) next);
+                transport.process();
+            }
+        }
+    }
+
     private static void prefetchZero(String name) throws Exception {
         try (var jms = new Jms(PULLING)) {
             var queue = jms.queue(name);
@@ -95,6 +165,20 @@ public final class QpidChecks {
                 equal(expect(consumer, "seen").getIntProperty("JMSXDeliveryCount"), count);
                 if (count == 3) equal(expect(consumer, "prefetched").getJMSRedelivered(), false);
             }
+        }
+    }
+
+    /** The client puts the broker's prefix before each name. */
+    private static void rabbitAddresses(String name) throws Exception {
+        try (var jms = new Jms(qpid(AMQP_URL))) {
+            var path = jms.session.createQueue("/queues/" + name);
+            refused(InvalidDestinationException.class, () -> jms.consumer(path));
+            jms.send(jms.session.createQueue(name), "plain");
+            jms.send(path, "path");
+            expect(jms.consumer(path), "plain", "path");
+            var subscriber = jms.consumer(jms.session.createTopic(name));
+            jms.send(jms.session.createTopic("/exchanges/amq.topic/" + name), "published");
+            expect(subscriber, "published");
         }
     }
 

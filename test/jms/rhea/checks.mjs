@@ -100,6 +100,7 @@ export const rheaChecks = {
     const old = await amqplib.connect(`amqp://localhost:${s.broker.ports.amqp}`)
     const channel = await old.createChannel()
     await channel.assertQueue('a/b')
+    await channel.assertQueue('c/d')
     await channel.bindQueue('a/b', 'amq.direct', 'k y')
     await s.send('/exchanges/amq.direct/k%20y', {
       body: 'ping',

@@ -1,4 +1,4 @@
-/** The described types of AMQP 1.0, and two filters of Apache's registry. */
+/** The described types of AMQP 1.0, and the filters of its extensions and of Apache's registry. */
 export const D = {
   open: 0x10,
   begin: 0x11,
@@ -17,6 +17,7 @@ export const D = {
   modified: 0x27,
   source: 0x28,
   target: 0x29,
+  deleteOnClose: 0x2b,
   coordinator: 0x30,
   declare: 0x31,
   discharge: 0x32,
@@ -36,13 +37,20 @@ export const D = {
   amqpSequence: 0x76,
   amqpValue: 0x77,
   footer: 0x78,
+  sqlFilter: 0x120,
+  propertiesFilter: 0x173,
+  applicationPropertiesFilter: 0x174,
+  legacyAmqpDirectBinding: 0x468c_0000_0000,
+  legacyAmqpTopicBinding: 0x468c_0000_0001,
+  legacyAmqpHeadersBinding: 0x468c_0000_0002,
   noLocalFilter: 0x468c_0000_0003,
   selectorFilter: 0x468c_0000_0004,
+  xqueryFilter: 0x468c_0000_0005,
 } as const
 
 /** @param symbol such as `amqp:sasl-init:list` @returns 0 if it is unknown */
 export function descriptorOf(symbol: string): number {
-  const name = /^(?:amqp|apache\.org):([a-z-]{1,32}):/.exec(symbol)?.[1] ?? ''
+  const name = /^(?:amqp|apache\.org):([a-z-]{1,32})(?::|$)/.exec(symbol)?.[1] ?? ''
   const key = name.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase())
   return Object.hasOwn(D, key) ? D[key as keyof typeof D] : 0
 }

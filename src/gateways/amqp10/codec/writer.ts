@@ -98,9 +98,9 @@ export class Writer {
   }
 
   /** @param values short, and ASCII */
-  symbols(values: readonly string[]): this {
+  symbols(values: readonly string[], code: number = T.symbol8): this {
     if (values.length === 0) return this.null()
-    this.#begin(T.array32).put(T.symbol8, 0)
+    this.#begin(T.array32).put(code, 0)
     for (const value of values) this.raw(Buffer.from(String.fromCharCode(value.length) + value))
     this.#count = values.length
     return this.end()

@@ -9,12 +9,13 @@ import { Refusal } from '../../jms/model/refusal.ts'
 import { D } from '../codec/descriptors.ts'
 import { FRAME_BYTES_MAX, FrameReader, HEARTBEAT } from '../codec/frames.ts'
 import { NO_ITEMS } from '../codec/reader.ts'
+import { known } from '../links/attach.ts'
 import type { Container } from '../links/channel.ts'
 import { Violation, writeError } from '../links/conditions.ts'
 import { answerAll, type Token } from '../links/receipts.ts'
 import { Wire } from '../links/wire.ts'
 import { Handshake } from './handshake.ts'
-import { type Amqp10Settings, type Opening, writeOpen } from './opening.ts'
+import { type Amqp10Settings, CAPABILITIES, type Opening, writeOpen } from './opening.ts'
 import { Session } from './session.ts'
 
 const FIRST_FRAME_BYTES_MAX = 8192
@@ -107,7 +108,7 @@ export class Amqp10Connection extends JmsConnection<Token> {
     if (state instanceof Handshake && state.expected !== 'open' && !this.isFromGroup && refusal)
       state.refuse(refusal)
     else {
-      if (state instanceof Handshake) this.#sendOpen(true)
+      if (state instanceof Handshake) this.#sendOpen(undefined)
       writeError(this.#wire.frame(0, D.close), refusal)
       this.#wire.send()
     }
@@ -125,6 +126,7 @@ export class Amqp10Connection extends JmsConnection<Token> {
     else if (session && performative === D.end) {
       this.#sessions.delete(channel)
       session.end()
+      session.release()
     } else if (session) session.handle(performative, fields, body)
     else if (performative !== D.begin)
       throw new Violation('illegal-state', `the channel ${channel} has no session`)
@@ -138,7 +140,7 @@ export class Amqp10Connection extends JmsConnection<Token> {
 
   async #open(
     login: HostLogin,
-    { frameBytesMax, greeting, idleMs }: Opening,
+    { desired, frameBytesMax, greeting, idleMs }: Opening,
     { frames, mechanism }: Handshake,
   ): Promise<void> {
     const heartbeatSeconds = this.#settings.amqpHeartbeatSeconds
@@ -148,8 +150,12 @@ export class Amqp10Connection extends JmsConnection<Token> {
     if (!client || this.isOver) return
     if (greeting.host !== undefined && greeting.host !== client.host.name)
       throw new Refusal('destination', `vhost ${greeting.host} not found`)
+    const fields = { peer: this.address }
+    const note = (request: string): void => this.parts.ignored.note(`the AMQP 1.0 ${request}`, fields)
+    known(desired, CAPABILITIES, note)
     this.#state = {
       client,
+      note,
       wire: this.#wire,
       memory: this.#memory,
       transactions: new Map(),
@@ -161,18 +167,13 @@ export class Amqp10Connection extends JmsConnection<Token> {
     this.#channelMax = this.#settings.amqpChannelsMax
     // §2.4.5: a peer announces half of its real timeout
     this.silentTicksMax = 2 * this.#settings.amqpHeartbeatSeconds
-    this.#sendOpen(false)
+    this.#sendOpen(greeting)
     if (idleMs > 0) this.#beatEach(Math.min(idleMs / 2, BEAT_MS_MAX))
   }
 
-  #sendOpen(isRefused: boolean): void {
+  #sendOpen(greeting: Opening['greeting'] | undefined): void {
     this.#wire.isMuted = false
-    writeOpen(
-      this.#wire.frame(0, D.open),
-      this.parts.broker.settings.brokerClusterName,
-      this.#settings,
-      isRefused,
-    )
+    writeOpen(this.#wire.frame(0, D.open), this.parts.broker.settings, this.#settings, greeting)
     this.#wire.send()
   }
 

@@ -1,15 +1,24 @@
 // The fields of `open` (§2.7.1).
 import { RELEASE } from '../../../base/release.ts'
+import { SCHEMES } from '../../../protocol/jms/address.ts'
 import type { Greeting } from '../../jms/model/requests.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN } from '../codec/frames.ts'
 import type { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { readEntries, readSymbols } from '../codec/values.ts'
 import type { Writer } from '../codec/writer.ts'
+import { DELAYED_DELIVERY, SHARED_SUBSCRIPTIONS } from '../links/attach.ts'
 import { Violation } from '../links/conditions.ts'
+import { nodeOf } from '../management/requests.ts'
 
 const SOLE_CONNECTION = 'sole-connection-for-container'
-const CAPABILITIES = ['ANONYMOUS-RELAY', 'DELAYED_DELIVERY', 'SHARED-SUBS', SOLE_CONNECTION]
+export const CAPABILITIES: readonly string[] = [
+  'ANONYMOUS-RELAY',
+  'LINK_PAIR_V1_0',
+  DELAYED_DELIVERY,
+  SHARED_SUBSCRIPTIONS,
+  SOLE_CONNECTION,
+]
 
 const IDLE_MS_MIN = 100
 
@@ -27,12 +36,14 @@ export interface Opening {
   readonly frameBytesMax: number
   /** 0: the client needs no heartbeats. */
   readonly idleMs: number
+  readonly desired: readonly string[]
 }
 
 export function readOpen(fields: Reader): Opening {
   const [clientId, hostname = ''] = [fields.text(), fields.text()]
   const [frameBytesMax, idleMs] = [fields.integer(0xffff_ffff), fields.skip().integer(0)]
-  const sharesClientId = !readSymbols(fields.skip(3)).includes(SOLE_CONNECTION)
+  const desired = readSymbols(fields.skip(3))
+  const sharesClientId = !desired.includes(SOLE_CONNECTION)
   const properties = readEntries(fields.map())
   const [product = '', version = '', platform = ''] = ['product', 'version', 'platform'].map((key) =>
     properties.get(key)?.toString(),
@@ -52,25 +63,30 @@ export function readOpen(fields: Reader): Opening {
   return {
     frameBytesMax,
     idleMs,
+    desired,
     greeting: { protocol: 'AMQP 1.0', clientId, sharesClientId, host, product, version, language },
   }
 }
 
-/** @param isRefused announces the `close` that follows */
+/** @param client undefined announces the `close` that follows */
 export function writeOpen(
   writer: Writer,
-  containerId: string,
+  { brokerClusterName, brokerName }: { readonly brokerClusterName: string; readonly brokerName: string },
   settings: Amqp10Settings,
-  isRefused: boolean,
+  client: { readonly product: string } | undefined,
 ): void {
-  writer.text(containerId).null().uint(FRAME_BYTES_MAX).int16(T.ushort, settings.amqpChannelsMax)
+  // RabbitMQ's Python client names no product, and refuses each broker with another name. Its Java client warns
+  const isDisguised = settings.amqpProduct === 'TernMQ' && client && /^$|rabbitmq/i.test(client.product)
+  const product = isDisguised ? 'RabbitMQ' : settings.amqpProduct
+  writer.text(brokerClusterName).null().uint(FRAME_BYTES_MAX).int16(T.ushort, settings.amqpChannelsMax)
   writer
     .uint(1000 * settings.amqpHeartbeatSeconds || undefined)
     .null(2)
     .symbols(CAPABILITIES)
     .null()
-  writer.map().symbol('product').text(settings.amqpProduct).symbol('version').text(settings.amqpVersion)
-  writer.symbol('platform').text(`TernMQ ${RELEASE.version}`)
-  if (isRefused) writer.symbol('amqp:connection-establishment-failed').flag(true)
+  writer.map().symbol('product').text(product).symbol('version').text(settings.amqpVersion)
+  writer.symbol('platform').text(`TernMQ ${RELEASE.version}`).symbol('node').text(nodeOf(brokerName))
+  writer.symbol('queue-prefix').text(SCHEMES[0]).symbol('topic-prefix').text(SCHEMES[1])
+  if (!client) writer.symbol('amqp:connection-establishment-failed').flag(true)
   writer.end()
 }

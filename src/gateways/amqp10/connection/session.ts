@@ -5,15 +5,17 @@ import type { Verdict } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import type { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
+import { readEntries } from '../codec/values.ts'
 import { type Attach, readAttach } from '../links/attach.ts'
 import { Channel, type Container, WINDOW } from '../links/channel.ts'
-import { Violation } from '../links/conditions.ts'
+import { Violation, writeError } from '../links/conditions.ts'
 import { ConsumerLink } from '../links/consumer-link.ts'
 import { CoordinatorLink } from '../links/coordinator-link.ts'
 import { readState } from '../links/delivery-state.ts'
 import { IncomingLink } from '../links/incoming-link.ts'
 import type { Link } from '../links/link.ts'
 import { ProducerLink } from '../links/producer-link.ts'
+import { MANAGEMENT, ReplyLink, RequestLink } from '../management/link-pair.ts'
 
 const HANDLE_MAX = 65_535
 
@@ -24,6 +26,8 @@ const ITEM_BYTES = 2048
 export class Session {
   readonly #channel: Channel
   readonly #links = new Map<number, Link>()
+  /** After the broker's `end`, it drops frames until the client's. */
+  #isEnded = false
 
   constructor(container: Container, number: number, begin: Reader) {
     container.client.peer.chargeOf('consumers').take(ITEM_BYTES)
@@ -38,10 +42,11 @@ export class Session {
   }
 
   handle(performative: number, fields: Reader, payload: Reader): void {
+    if (this.#isEnded) return
     if (performative === D.transfer) this.#transfer(fields, payload)
     else if (performative === D.disposition) this.#disposition(fields)
     else if (performative === D.flow) this.#flow(fields)
-    else if (performative === D.attach) this.#attach(readAttach(fields))
+    else if (performative === D.attach) this.#attach(readAttach(fields, this.#channel.container.note))
     else if (performative === D.detach) this.#remove(this.#linkOf(fields.integer())).detach(fields.flag())
     else
       throw new Violation(
@@ -50,31 +55,51 @@ export class Session {
       )
   }
 
-  end(): void {
-    this.release()
-    this.#reply((channel) => channel.frame(D.end))
+  end(refusal?: Refusal): void {
+    if (this.#isEnded) return
+    this.#endLinks()
+    this.#isEnded = true
+    this.#reply((channel) => writeError(channel.frame(D.end), refusal))
   }
 
   /** Sends no frame. */
   release(): void {
-    this.#channel.unsettled.clear()
-    for (const link of this.#links.values()) this.#remove(link).end()
+    this.#endLinks()
     this.#channel.container.client.peer.chargeOf('consumers').count(-ITEM_BYTES)
   }
 
+  /** The receiving half of a link pair. */
+  repliesFor(name: string): ReplyLink | undefined {
+    for (const link of this.#links.values())
+      if (link instanceof ReplyLink && link.attach.name === name) return link
+    return undefined
+  }
+
+  #endLinks(): void {
+    this.#channel.unsettled.clear()
+    for (const link of this.#links.values()) this.#remove(link).end()
+  }
+
   #attach(attach: Attach): void {
-    const { bytes, handle, isCoordinator, isReceiver } = attach
+    const { bytes, handle } = attach
     const { peer } = this.#channel.container.client
     if (handle < 0 || handle > HANDLE_MAX)
       throw new Violation('connection:framing-error', `a handle must be 0 to ${HANDLE_MAX}, got ${handle}`)
     if (this.#links.has(handle))
       throw new Violation('session:handle-in-use', `the handle ${handle} is in use`)
     peer.chargeOf('consumers').take(ITEM_BYTES + 2 * bytes)
-    const Incoming = isCoordinator ? CoordinatorLink : ProducerLink
-    const link = new (isReceiver ? ConsumerLink : Incoming)(this.#channel, attach)
+    const link = this.#linkFor(attach)
     this.#links.set(handle, link)
     peer.countSlowRequest()
     link.open()
+  }
+
+  #linkFor(attach: Attach): Link {
+    const channel = this.#channel
+    if (attach.terminus?.address === MANAGEMENT)
+      return attach.isReceiver ? new ReplyLink(channel, attach) : new RequestLink(channel, attach, this)
+    if (attach.isReceiver) return new ConsumerLink(channel, attach)
+    return new (attach.isCoordinator ? CoordinatorLink : ProducerLink)(channel, attach)
   }
 
   #remove(link: Link): Link {
@@ -102,6 +127,8 @@ export class Session {
     else fields.skip(4)
     if (wasShut) this.#resumeLinks()
     if (fields.flag()) this.#echo(link)
+    for (const key of fields.hasMore ? readEntries(fields.map()).keys() : [])
+      this.#channel.container.note(`flow property ${key}`)
   }
 
   #echo(link: Link | undefined): void {
@@ -123,7 +150,8 @@ export class Session {
     const last = fields.integer(first)
     const isSettled = fields.flag()
     const stateAt = fields.at
-    const { transactionId, verdict } = readState(fields)
+    const { isAnnotated, transactionId, verdict } = readState(fields)
+    if (isAnnotated) this.#channel.container.note('annotations of the outcome modified')
     if (!verdict && !isSettled) return
     const transaction =
       transactionId === undefined ? undefined : this.#channel.container.transactions.get(transactionId)
@@ -169,7 +197,7 @@ export class Session {
     const { unsettled } = this.#channel
     const delivery = unsettled.get(id)
     unsettled.delete(id)
-    delivery?.held.settle(delivery.tag, verdict ?? delivery.link.defaultVerdict, transaction)
+    delivery?.held.settle(delivery.tag, delivery.link.verdictOf(verdict), transaction)
   }
 
   #linkOf(handle: number): Link {

@@ -7,6 +7,7 @@ import type { Verdict } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import type { FrameWriter } from '../codec/frames.ts'
 import type { Reader } from '../codec/reader.ts'
+import type { Note } from './attach.ts'
 import type { Token } from './receipts.ts'
 import type { Wire } from './wire.ts'
 
@@ -23,6 +24,7 @@ export interface Container {
   readonly memory: ContentMemory
   readonly transactions: Map<number, Transaction>
   lastTransactionId: number
+  readonly note: Note
   /** See `JmsConnection.hold`. */
   hold(work: Promise<unknown>): void
 }
@@ -30,8 +32,11 @@ export interface Container {
 interface Outlet {
   readonly handle: number
   readonly isPresettled: boolean
-  /** For a delivery that is settled without an outcome. */
-  readonly defaultVerdict: Verdict
+}
+
+interface Settler extends Outlet {
+  /** @param stated undefined for a delivery that is settled without an outcome */
+  verdictOf(stated: Verdict | undefined): Verdict
 }
 
 /** A message of several frames, or one that waits for the window. */
@@ -49,7 +54,7 @@ export class Channel {
   /** By delivery id, as a signed integer. */
   readonly unsettled = new Map<
     number,
-    { readonly held: HeldMessages; readonly tag: number; readonly link: Outlet }
+    { readonly held: HeldMessages; readonly tag: number; readonly link: Settler }
   >()
   nextIncomingId: number
   nextDeliveryId = 0

@@ -1,5 +1,5 @@
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import { exchangeOf } from '../../../protocol/jms/destination.ts'
+import { bindingPlaceOf, exchangeOf, isTemporary } from '../../../protocol/jms/destination.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { ConsumerOrder, Dispatch, Sink, SubscriptionName, Verdict } from '../../jms/model/requests.ts'
@@ -18,6 +18,8 @@ export class ConsumerLink extends Link implements Sink {
   #order: ConsumerOrder | undefined
   #consumer: JmsConsumer | undefined
   #isDraining = false
+  /** Whether its address has RabbitMQ's form. */
+  #isStrict = false
 
   get credit(): number {
     return this.phase === 'open' ? Math.min(this.linkCredit, this.channel.window) : 0
@@ -30,10 +32,16 @@ export class ConsumerLink extends Link implements Sink {
     const nowMs = dispatch.expiresMs > 0 ? host.clock.nowMs() : 0
     const writer = channel.beginTransfer(this)
     const payloadAt = writer.at
+    const isStrict = this.#isStrict
     const rest =
       message.format === AMQP10_FORMAT
-        ? writeOwn(writer, message, dispatch, nowMs)
-        : writeConverted(writer, { message, format: hosts.formats.jms(message.format) }, dispatch, nowMs)
+        ? writeOwn(writer, { message, isStrict }, dispatch, nowMs)
+        : writeConverted(
+            writer,
+            { message, isStrict, format: hosts.formats.jms(message.format) },
+            dispatch,
+            nowMs,
+          )
     const bytes = writer.at - payloadAt + rest.end - rest.at
     if (!this.#admits(bytes)) return 0
     if (!this.isPresettled && !order.isBrowser)
@@ -46,8 +54,7 @@ export class ConsumerLink extends Link implements Sink {
 
   flow(deliveryCount: number, credit: number, isDrain: boolean): void {
     if (this.phase === 'ended') return
-    const underWay = (this.deliveryCount - Math.max(deliveryCount, 0)) >>> 0
-    if (credit >= 0) this.linkCredit = Math.max(credit - underWay, 0)
+    this.grant(deliveryCount, credit)
     this.#isDraining = isDrain
     if (this.#consumer || this.linkCredit === 0) this.resume()
     else this.channel.container.hold(this.#consumeLate())
@@ -68,7 +75,7 @@ export class ConsumerLink extends Link implements Sink {
 
   protected describe(writer: Writer, isRefused: boolean): void {
     writeTerminus(writer.int8(T.ubyte, this.attach.receiverMode), isRefused ? undefined : this.terminus, true)
-    writer.encoded(this.attach.remote).null(2).uint(0)
+    writer.encoded(this.attach.remote).null(2).uint(0).null()
   }
 
   protected release(isClosed: boolean): void {
@@ -83,17 +90,24 @@ export class ConsumerLink extends Link implements Sink {
     client.confirm(undefined, true)
   }
 
-  get defaultVerdict(): Verdict {
-    return this.terminus?.defaultVerdict ?? 'released'
+  /** RabbitMQ's clients recognize a deleted queue by its condition. */
+  override ended(error: unknown): void {
+    const isDeleted =
+      this.#isStrict && this.#consumer && error instanceof Refusal && error.reason === 'destination'
+    super.ended(isDeleted ? new Violation('resource-deleted', error.message) : error)
   }
 
-  /** Uses up the credit. `resume` follows when the waiting frames can be sent. */
+  verdictOf(stated: Verdict | undefined): Verdict {
+    const verdict = stated ?? this.terminus?.defaultVerdict ?? 'released'
+    // in RabbitMQ 4.2, each requeue counts towards the delivery limit
+    return verdict === 'released' && this.#isStrict ? 'returned' : verdict
+  }
+
+  /** `resume` follows when the waiting frames can be sent. */
   readonly #endDrain = (): void => {
     if (!this.#isDraining || this.channel.hasParcels) return
     this.#isDraining = false
-    this.deliveryCount = (this.deliveryCount + this.linkCredit) | 0
-    this.linkCredit = 0
-    this.sendFlow(true)
+    this.drain()
   }
 
   /** A presettled message is consumed already, so the client gets it in any case. */
@@ -128,8 +142,16 @@ export class ConsumerLink extends Link implements Sink {
     if (!destination) throw new Refusal('destination', 'a receiving link needs the address of its source')
     const isTopic = exchangeOf(destination) !== ''
     const [isDurable, isShared] = [durability > 0 && !isDynamic, capabilities.includes('shared')]
+    const { exchange, key } = bindingPlaceOf(destination)
+    this.#check(source, isTopic)
+    this.#isStrict = destination.isStrict === true
+    if (this.#isStrict && !isTopic) this.client.host.queues.get(key, this.client)
     return {
-      destinations: [destination],
+      // the kind `exchange` selects RabbitMQ's rules, also for a queue
+      destinations: [
+        this.#isStrict && !isTemporary(destination) ? { kind: 'exchange', exchange, name: key } : destination,
+      ],
+      priority: this.attach.priority,
       selector: filters?.selector?.text,
       isNoLocal: filters?.noLocalKey !== undefined,
       tag: this.attach.name,
@@ -138,6 +160,18 @@ export class ConsumerLink extends Link implements Sink {
       isPresettled: this.isPresettled,
       isBrowser: !isTopic && distribution === 'copy',
     }
+  }
+
+  /** Refuses or logs what would have no effect. */
+  #check({ distribution, durability, expiryPolicy, filters }: Terminus, isTopic: boolean): void {
+    const { note } = this.channel.container
+    if (filters?.refusedKey !== undefined)
+      throw new Refusal('unsupported', `the filter ${filters.refusedKey} is not supported; use a selector`)
+    if (distribution !== undefined && distribution !== 'copy' && distribution !== 'move')
+      throw new Refusal('unsupported', `the distribution-mode must be copy or move, got ${distribution}`)
+    if (!isTopic && filters?.noLocalKey !== undefined) note('no-local at a queue')
+    if (isTopic && distribution === 'move') note('distribution-mode move at a topic')
+    if (isTopic && durability === 0 && expiryPolicy === 'never') note('expiry-policy never without durable')
   }
 
   #named(isDurable: boolean): Omit<SubscriptionName, 'isShared'> {

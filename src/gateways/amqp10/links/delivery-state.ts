@@ -7,6 +7,8 @@ interface DeliveryState {
   /** Undefined without an outcome. */
   readonly verdict: Verdict | undefined
   readonly transactionId: number | undefined
+  /** Whether the outcome is `modified` with annotations. */
+  readonly isAnnotated?: boolean
 }
 
 const NO_STATE: DeliveryState = { verdict: undefined, transactionId: undefined }
@@ -15,9 +17,14 @@ export function readState(reader: Reader): DeliveryState {
   const kind = reader.descriptor()
   if (kind < 0) return NO_STATE
   const fields = reader.list()
-  if (kind !== D.transactionalState) return { verdict: verdictOf(kind, fields), transactionId: undefined }
+  if (kind !== D.transactionalState) return stateOf(kind, fields, undefined)
   const transactionId = readTransactionId(fields)
-  return { verdict: verdictOf(fields.descriptor(), fields.list()), transactionId }
+  return stateOf(fields.descriptor(), fields.list(), transactionId)
+}
+
+function stateOf(outcome: number, fields: Reader, transactionId: number | undefined): DeliveryState {
+  const verdict = verdictOf(outcome, fields)
+  return { verdict, transactionId, isAnnotated: outcome === D.modified && fields.map().hasMore }
 }
 
 /** @returns -1 if the broker has not made it */

@@ -1,5 +1,5 @@
 import type { Transaction } from '../../jms/client/transaction.ts'
-import { Refusal } from '../../jms/model/refusal.ts'
+import { Refusal, UNROUTED } from '../../jms/model/refusal.ts'
 import { D } from '../codec/descriptors.ts'
 import type { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
@@ -53,14 +53,16 @@ export abstract class IncomingLink extends Link {
 
   settle({ id, isSettled, transactionId }: Receipt, lastId: number, refusal: Refusal | undefined): void {
     if (isSettled) {
+      if (refusal === UNROUTED) this.channel.container.note('presettled message without a route')
       // only the end of the link can report it
-      if (refusal && transactionId === undefined) this.ended(refusal)
+      else if (refusal && transactionId === undefined) this.ended(refusal)
       return
     }
     const writer = this.disposition(id, lastId)
     const isTransacted = transactionId !== undefined && transactionId >= 0
     if (isTransacted) writer.list(D.transactionalState).tag(transactionId)
-    writeError(writer.list(refusal ? D.rejected : D.accepted), refusal).end()
+    if (refusal === UNROUTED) writer.list(D.released).end()
+    else writeError(writer.list(refusal ? D.rejected : D.accepted), refusal).end()
     if (isTransacted) writer.end()
     this.wire.send()
   }

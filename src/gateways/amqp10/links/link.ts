@@ -1,15 +1,19 @@
+import type { Address } from '../../../protocol/jms/address.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 import type { JmsClient } from '../../jms/client/jms-client.ts'
-import type { Refusal } from '../../jms/model/refusal.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
 import { D } from '../codec/descriptors.ts'
 import { T } from '../codec/type-codes.ts'
 import type { Writer } from '../codec/writer.ts'
-import { addressOf, destinationOf, KIND_CAPABILITIES } from '../message/addresses.ts'
-import type { Attach, Terminus } from './attach.ts'
+import { addressOf, destinationOf, KIND_CAPABILITIES, strictAddressOf } from '../message/addresses.ts'
+import { type Attach, type Terminus, VOLATILE_QUEUE } from './attach.ts'
 import type { Channel } from './channel.ts'
 import { writeError } from './conditions.ts'
 import type { Token } from './receipts.ts'
 import type { Wire } from './wire.ts'
+
+/** RabbitMQ's deprecated addresses, and malformed ones. A queue of that name would hide their messages. */
+const OLD_ADDRESS = /^\/(queues|exchanges?|amq\/queue|topic)\//
 
 /** The beginning and the end of a link. An ended link keeps its handle until the client detaches. */
 export abstract class Link {
@@ -43,7 +47,7 @@ export abstract class Link {
   /** An error refuses the link. */
   protected abstract prepare(): Promise<void> | undefined
 
-  /** Adds the fields of `attach` from `rcv-settle-mode` on. */
+  /** Adds the fields of `attach` from `rcv-settle-mode` to `max-message-size`. */
   protected abstract describe(writer: Writer, isRefused: boolean): void
 
   /** @param isClosed whether the client closes the link, instead of only detaching it */
@@ -101,22 +105,46 @@ export abstract class Link {
     this.wire.send()
   }
 
-  /** Creates the destination of a dynamic terminus. @returns undefined without an address */
-  protected resolve(terminus: Terminus): Destination | undefined {
-    const { address, capabilities, isDynamic } = terminus
-    if (!isDynamic)
+  /** Takes the credit of a receiving client. */
+  protected grant(deliveryCount: number, credit: number): void {
+    const underWay = (this.deliveryCount - Math.max(deliveryCount, 0)) >>> 0
+    if (credit >= 0) this.linkCredit = Math.max(credit - underWay, 0)
+  }
+
+  /** Uses up the credit. */
+  protected drain(): void {
+    this.deliveryCount = (this.deliveryCount + this.linkCredit) | 0
+    this.linkCredit = 0
+    this.sendFlow(true)
+  }
+
+  /** Refuses an address that is likely to mean another destination. */
+  checked(address: Address): Address {
+    const { isStrict, kind, name } = address
+    if (name.startsWith('/queue/')) this.channel.container.note('address prefix /queue/')
+    if (isStrict || kind !== 'queue' || !OLD_ADDRESS.test(name) || this.client.host.queues.find(name))
       return address
-        ? destinationOf(
-            address,
-            KIND_CAPABILITIES.findIndex((each) => capabilities.includes(each)),
-          )
-        : undefined
-    const destination = this.client.destinations.createTemporary(
-      capabilities.some((each) => each.endsWith('topic')) ? 'tempTopic' : 'tempQueue',
+    throw new Refusal(
+      'unsupported',
+      `use /queues/QUEUE or /exchanges/EXCHANGE/KEY instead of the address ${name}`,
     )
+  }
+
+  /** Creates the destination of a dynamic terminus. @returns undefined without an address */
+  protected resolve(terminus: Terminus): Address | undefined {
+    const { address, capabilities, isDynamic } = terminus
+    const kindCode = KIND_CAPABILITIES.findIndex((each) => capabilities.includes(each))
+    if (!isDynamic) return address ? this.checked(destinationOf(address, kindCode)) : undefined
+    const isTopic = capabilities.some((each) => each.endsWith('topic'))
+    const isStrict = capabilities.includes(VOLATILE_QUEUE)
+    const destination = this.client.destinations.createTemporary(isTopic ? 'tempTopic' : 'tempQueue')
     this.#dynamic = destination
-    this.terminus = { ...terminus, address: addressOf(destination) }
-    return destination
+    this.terminus = {
+      ...terminus,
+      address: (isStrict ? strictAddressOf : addressOf)(destination),
+      capabilities: [isStrict ? VOLATILE_QUEUE : `temporary-${isTopic ? 'topic' : 'queue'}`],
+    }
+    return { ...destination, isStrict }
   }
 
   #accept(): void {
@@ -134,11 +162,10 @@ export abstract class Link {
   }
 
   #sendAttach(isRefused: boolean): void {
-    const { handle, isReceiver, name, senderMode } = this.attach
-    this.describe(
-      this.channel.frame(D.attach).text(name).uint(handle).flag(!isReceiver).int8(T.ubyte, senderMode),
-      isRefused,
-    )
+    const { handle, isReceiver, name, offered, senderMode } = this.attach
+    const writer = this.channel.frame(D.attach).text(name).uint(handle).flag(!isReceiver)
+    this.describe(writer.int8(T.ubyte, senderMode), isRefused)
+    writer.symbols(offered)
     this.wire.send()
   }
 

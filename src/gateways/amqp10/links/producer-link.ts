@@ -1,4 +1,9 @@
+import { titleOf } from '../../../broker/exchanges/model/host-error.ts'
+import type { Address } from '../../../protocol/jms/address.ts'
+import { exchangeOf, keyOf } from '../../../protocol/jms/destination.ts'
+import { lacksQueue } from '../../jms/client/sender.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
+import { UNROUTED } from '../../jms/model/refusal.ts'
 import type { Reader } from '../codec/reader.ts'
 import type { Writer } from '../codec/writer.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
@@ -9,14 +14,23 @@ import type { Receipt } from './receipts.ts'
 
 /** Takes messages for one destination or, without an address, for any. */
 export class ProducerLink extends IncomingLink {
-  #incoming = new IncomingMessage(undefined)
+  #incoming = new IncomingMessage(undefined, this)
+  /** Set if its address has RabbitMQ's form. */
+  #strict: Address | undefined
+
+  note(request: string): void {
+    this.channel.container.note(request)
+  }
 
   protected prepare(): undefined {
     if (!this.terminus) throw new Violation('invalid-field', 'a sending link needs a target')
     const destination = this.resolve(this.terminus)
     if (!destination) return
+    if (destination.isStrict) this.#strict = destination
+    const missing = this.#missing()
+    if (missing) throw new Violation('not-found', `no ${missing}`)
     this.client.destinations.admitSend(destination)
-    this.#incoming = new IncomingMessage(destination)
+    this.#incoming = new IncomingMessage(destination, this)
   }
 
   protected writeTarget(writer: Writer): void {
@@ -25,6 +39,12 @@ export class ProducerLink extends IncomingLink {
 
   protected take(payload: Reader, receipt: Receipt, transaction: Transaction | undefined): void {
     const { client } = this
+    const missing = this.#missing()
+    if (missing && !transaction) {
+      client.refuse(receipt, UNROUTED)
+      this.ended(new Violation('resource-deleted', `${missing} is deleted`))
+      return
+    }
     try {
       client.send(
         this.#incoming.read(payload, client.parts.broker.host.clock.nowMs()),
@@ -35,5 +55,15 @@ export class ProducerLink extends IncomingLink {
     } finally {
       this.#incoming.clear()
     }
+  }
+
+  /** Names the queue or the exchange of a strict address, if it does not exist. */
+  #missing(): string | undefined {
+    const address = this.#strict
+    if (!address) return undefined
+    const { host } = this.client
+    if (lacksQueue(this.client, address)) return titleOf('queue', keyOf(address), host.name)
+    const exchange = exchangeOf(address)
+    return host.exchanges.find(exchange) ? undefined : titleOf('exchange', exchange, host.name)
   }
 }

@@ -74,7 +74,7 @@ export function headWithout(message: QueueMessage, names: Pick<ReadonlySet<strin
   return writer
 }
 
-export function readPriority(header: Reader): number {
+function readPriority(header: Reader): number {
   return Math.min(Math.max(header.integer(DEFAULT_PRIORITY), 0), 9)
 }
 

@@ -1,34 +1,49 @@
 import { MqError } from '../../../base/errors.ts'
-import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import type { Destination } from '../../../protocol/jms/destination.ts'
+import { checkName } from '../../../broker/exchanges/rules/value-checks.ts'
+import { NO_KEYS, QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { Address } from '../../../protocol/jms/address.ts'
+import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
 import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, type Reader, undecodable } from '../codec/reader.ts'
-import { checkValue } from '../codec/values.ts'
+import { isText, T } from '../codec/type-codes.ts'
+import { checkValue, readValue } from '../codec/values.ts'
 import { destinationOf } from './addresses.ts'
-import { headWithout, readPriority } from './amqp10-format.ts'
+import { headWithout } from './amqp10-format.ts'
 import { AMQP10_FORMAT, BODY_KIND, DESTINATION_KIND, REPLY_KIND, Sections } from './sections.ts'
 
 export const HEAD_BYTES_MAX = 128 * 1024
 const ADDRESS_LENGTH_MAX = 2048
 
+const [REPEAT, CRON] = ['x-opt-delivery-repeat', 'x-opt-delivery-cron']
+
 /** About 100 years. Sums of times must remain safe integers. */
 const SPAN_MS_MAX = 3e12
+
+interface Owner {
+  /** @throws Refusal */
+  checked(address: Address): Address
+  /** Gets what has no effect. */
+  note(request: string): void
+}
 
 /** Checks the messages of a link, so that `amqp10Format` can read them, and finds what the broker needs. */
 export class IncomingMessage implements Sending {
   readonly message = new QueueMessage()
   readonly producer = undefined
   readonly sequence = 0
-  destinations: readonly Destination[]
+  destinations: readonly Address[]
   isPersistent = false
   readonly #isRelay: boolean
+  readonly #owner: Owner
   #to: string | undefined
   #kindCode = -1
 
   /** @param target undefined if each message names its destination */
-  constructor(target: Destination | undefined) {
+  constructor(target: Address | undefined, owner: Owner) {
+    this.#owner = owner
     this.destinations = target ? [target] : []
     this.#isRelay = !target
   }
@@ -50,10 +65,13 @@ export class IncomingMessage implements Sending {
     message.setHead(buffer, at, bodyAt)
     message.setBody(buffer, bodyAt, end)
     this.isPersistent = header.flag()
-    message.priority = readPriority(header)
+    message.priority = Math.min(Math.max(header.integer(DEFAULT_PRIORITY), 0), 255)
     const kindCode = this.#readAnnotations(sections, nowMs)
-    if (this.#isRelay) this.#address(properties.skip(2).text(this.#to), kindCode)
-    else properties.skip(2).passText()
+    if (sections.deliveryAnnotations.hasMore) this.#owner.note('delivery annotations')
+    if (properties.skip().peek() !== T.null) this.#owner.note('property user-id')
+    if (this.#isRelay) this.#address(properties.skip().text(this.#to), kindCode)
+    else properties.skip().passText()
+    if (!this.destinations[0]?.isStrict) this.#applyJmsLimits()
     const ttlMs = header.integer(0)
     const expiresMs = readExpiry(properties)
     // the time to live does not depend on the clock of the client
@@ -72,11 +90,12 @@ export class IncomingMessage implements Sending {
     this.message.setBody(NO_BYTES)
   }
 
-  /** Sets the delay. @returns the kind of the destination */
+  /** Sets the delay and the further routing keys. @returns the kind of the destination */
   #readAnnotations(sections: Sections, nowMs: number): number {
     const { annotations } = sections
     let delayMs = 0
     let kindCode = -1
+    this.message.moreKeys = NO_KEYS
     while (annotations.hasMore) {
       const at = annotations.pass(annotations.plainCode())
       if (annotations.hasPassed(at, DESTINATION_KIND)) kindCode = annotations.integer()
@@ -84,10 +103,29 @@ export class IncomingMessage implements Sending {
         annotations.integer()
       else if (annotations.hasPassed(at, 'x-opt-delivery-time')) delayMs = annotations.integer() - nowMs
       else if (annotations.hasPassed(at, 'x-opt-delivery-delay')) delayMs = annotations.integer()
-      else annotations.skip()
+      else this.#readRare(annotations, at)
     }
     this.message.delayMs = spanOf(delayMs)
     return kindCode
+  }
+
+  /** @param at where the key begins that the reader has passed */
+  #readRare(annotations: Reader, at: number): void {
+    if (annotations.hasPassed(at, 'x-delay')) this.#owner.note('annotation x-delay')
+    if (annotations.hasPassed(at, 'x-cc')) this.message.moreKeys = readKeys(annotations)
+    else if (!annotations.hasPassed(at, REPEAT) && !annotations.hasPassed(at, CRON)) annotations.skip()
+    else if (isText(annotations.peek()) ? annotations.text() : annotations.integer(0))
+      throw new Refusal(
+        'unsupported',
+        `${REPEAT} and ${CRON} are not supported; send each message with a delay`,
+      )
+  }
+
+  #applyJmsLimits(): void {
+    const { message } = this
+    if (message.moreKeys.length > 0) this.#owner.note("annotation x-cc without an address in RabbitMQ's form")
+    message.moreKeys = NO_KEYS
+    message.priority = Math.min(message.priority, 9)
   }
 
   #address(to: string | undefined, kindCode: number): void {
@@ -95,10 +133,18 @@ export class IncomingMessage implements Sending {
       throw new MqError('messageIllegal', "a message on a link without an address needs the property 'to'")
     if (to === this.#to && kindCode === this.#kindCode) return
     checkAddress(to)
+    this.destinations = [this.#owner.checked(destinationOf(to, kindCode))]
     this.#to = to
     this.#kindCode = kindCode
-    this.destinations = [destinationOf(to, kindCode)]
   }
+}
+
+function readKeys(annotations: Reader): string[] {
+  const keys = readValue(annotations)
+  if (!Array.isArray(keys) || !keys.every((key) => typeof key === 'string'))
+    throw new Refusal('invalid', 'the annotation x-cc must be a list of strings')
+  for (const key of keys) checkName('a key of x-cc', key)
+  return keys
 }
 
 /** Checks the properties after `to`. */

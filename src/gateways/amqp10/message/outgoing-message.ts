@@ -1,5 +1,7 @@
 import type { JmsFormat } from '../../../broker/exchanges/model/jms-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { isAscii } from '../../../protocol/bytes/repeated-text.ts'
+import { SCHEMES } from '../../../protocol/jms/address.ts'
 import { DEFAULT_PRIORITY, encodingOf, type JmsBody, type JmsHead } from '../../../protocol/jms/content.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
@@ -8,42 +10,64 @@ import { NO_ITEMS, Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { readValue, writeEntries, writeValue } from '../codec/values.ts'
 import type { Writer } from '../codec/writer.ts'
-import { addressOf, destinationOf, kindCodeOf } from './addresses.ts'
+import { addressOf, destinationOf, kindCodeOf, strictAddressOf } from './addresses.ts'
 import { writeId } from './ids.ts'
 import { BODY_KIND, BODY_KINDS, DESTINATION_KIND, JAVA_OBJECT, REPLY_KIND, Sections } from './sections.ts'
 
 const TTL_MS_MAX = 0xffff_ffff
 
+const [EXCHANGE, ROUTING_KEY] = ['x-exchange', 'x-routing-key']
+
+interface Outgoing {
+  readonly message: QueueMessage
+  /** Whether the consumer has an address in RabbitMQ's form, and gets RabbitMQ's annotations and conversions. */
+  readonly isStrict?: boolean
+}
+
 /** Writes the beginning of a message that was sent with AMQP 1.0. @returns the rest, which is not copied */
-export function writeOwn(writer: Writer, message: QueueMessage, dispatch: Dispatch, nowMs: number): Reader {
+export function writeOwn(writer: Writer, outgoing: Outgoing, dispatch: Dispatch, nowMs: number): Reader {
+  const { isStrict, message } = outgoing
   const { body, bodyAt, bodyEnd, head, headEnd } = message
   const sections = Sections.of(message)
-  const { forwardedAt, header, properties } = sections
-  writeHeader(writer.list(D.header).flag(header.flag()), header.integer(DEFAULT_PRIORITY), dispatch, nowMs)
+  const { forwardedAt, header, properties, propertiesAt } = sections
+  writeHeader(
+    writer.list(D.header).flag(header.flag()),
+    header.integer(DEFAULT_PRIORITY),
+    dispatch,
+    nowMs,
+    isStrict,
+  )
   const isMoved = namesOther(sections, dispatch)
   const isExpiryVoid = properties.skip(5).integer(0) > 0 && dispatch.expiresMs === 0
+  if (isStrict || isMoved) writeAnnotations(writer, outgoing, isMoved ? dispatch : undefined)
+  else if (!isExpiryVoid && head === body && headEnd === bodyAt) return new Reader(body, forwardedAt, bodyEnd)
+  else writer.raw(head, forwardedAt, propertiesAt)
   if (isMoved || isExpiryVoid) writeChanged(writer, message, dispatch, isMoved)
-  else if (head === body && headEnd === bodyAt) return new Reader(body, forwardedAt, bodyEnd)
-  else writer.raw(head, forwardedAt, headEnd)
+  else writer.raw(head, propertiesAt, headEnd)
   return new Reader(body, bodyAt, bodyEnd)
 }
 
 /** As `writeOwn`, for a message of another protocol. */
 export function writeConverted(
   writer: Writer,
-  { message, format }: { message: QueueMessage; format: JmsFormat },
+  { format, isStrict, message }: Outgoing & { readonly format: JmsFormat },
   dispatch: Dispatch,
   nowMs: number,
 ): Reader {
   const [head, body] = [format.headOf(message), format.bodyOf(message)]
-  writeHeader(writer.list(D.header).flag(head.isPersistent), head.priority, dispatch, nowMs)
+  writeHeader(writer.list(D.header).flag(head.isPersistent), head.priority, dispatch, nowMs, isStrict)
   writer.map(D.messageAnnotations).symbol(BODY_KIND).int8(T.byte, BODY_KINDS.indexOf(body.kind))
   writer.symbol(DESTINATION_KIND).int8(T.byte, kindCodeOf(dispatch.destination))
   if (head.replyTo) writer.symbol(REPLY_KIND).int8(T.byte, kindCodeOf(head.replyTo))
+  if (isStrict) writeRoute(writer, message)
   writeId(writer.end().list(D.properties), head.messageId ?? fallbackIdOf(message))
-  writeProperties(writer, head, body, dispatch)
+  writeProperties(writer, { head, body }, dispatch, isStrict ? strictAddressOf : addressOf)
   if (head.properties.size > 0) writeEntries(writer.map(D.applicationProperties), head.properties).end()
-  return writeBody(writer, body)
+  return writeBody(writer, isStrict && body.kind === 'text' ? { ...body, kind: 'bytes' } : body)
+}
+
+function writeRoute(writer: Writer, { exchange, key }: QueueMessage): void {
+  writer.symbol(EXCHANGE).text(exchange).symbol(ROUTING_KEY).text(key)
 }
 
 /** The fields after `durable`. */
@@ -52,37 +76,56 @@ function writeHeader(
   priority: number,
   { expiresMs, redeliveries }: Dispatch,
   nowMs: number,
+  isStrict = false,
 ): void {
   const ttlMs = Math.max(expiresMs - nowMs, 1)
   writer.int8(T.ubyte, priority).uint(expiresMs > 0 && ttlMs <= TTL_MS_MAX ? ttlMs : undefined)
-  writer.flag(false).uint(redeliveries).end()
+  writer
+    .flag(isStrict && redeliveries === 0)
+    .uint(redeliveries)
+    .end()
 }
 
 /** Reads the properties up to `to`. Only for a JMS sender, that is the destination. Others may use it as they like. */
 function namesOther(sections: Sections, { destination }: Dispatch): boolean {
   const kindCode = sections.annotation(DESTINATION_KIND)
-  const to = sections.properties.skip(2).text(destination.name)
-  if (kindCode < 0 || to === undefined || (to === destination.name && kindCode === kindCodeOf(destination)))
-    return false
-  const { kind, name } = destinationOf(to, kindCode)
+  const { properties } = sections
+  const at = properties.skip(2).passText()
+  if (kindCode < 0 || at < 0) return false
+  const scheme = SCHEMES[kindCode] ?? ''
+  const nameAt = isAscii(properties.buffer, at, scheme) ? at + scheme.length : at
+  if (kindCode === kindCodeOf(destination) && properties.hasPassed(nameAt, destination.name)) return false
+  const { kind, name } = destinationOf(properties.buffer.toString('utf8', at, properties.at), kindCode)
   return kind !== destination.kind || name !== destination.name
 }
 
+/** @param moved set if the message has another destination than it states */
+function writeAnnotations(
+  writer: Writer,
+  { isStrict, message }: Outgoing,
+  moved: Dispatch | undefined,
+): void {
+  const { annotations } = Sections.of(message)
+  writer.map(D.messageAnnotations)
+  while (annotations.hasMore) {
+    const [key, value] = [annotations.encoded(), annotations.encoded()]
+    const name = readValue(new Reader(key))
+    if (moved && name === DESTINATION_KIND) writer.encoded(key).int8(T.byte, kindCodeOf(moved.destination))
+    else if (!isStrict || (name !== EXCHANGE && name !== ROUTING_KEY)) writer.encoded(key).encoded(value)
+  }
+  if (isStrict) writeRoute(writer, message)
+  writer.end()
+}
+
+/** Writes the sections from the properties on. */
 function writeChanged(
   writer: Writer,
   message: QueueMessage,
   { destination, expiresMs }: Dispatch,
   isMoved: boolean,
 ): void {
-  const { annotations, applicationAt, properties } = Sections.of(message)
-  writer.map(D.messageAnnotations)
-  while (annotations.hasMore) {
-    const [key, value] = [annotations.encoded(), annotations.encoded()]
-    writer.encoded(key)
-    if (readValue(new Reader(key)) === DESTINATION_KIND) writer.int8(T.byte, kindCodeOf(destination))
-    else writer.encoded(value)
-  }
-  writer.end().list(D.properties)
+  const { applicationAt, properties } = Sections.of(message)
+  writer.list(D.properties)
   for (let field = 0; properties.hasMore; field++) {
     const value = properties.encoded()
     if (field === 2 && isMoved) writer.text(addressOf(destination))
@@ -95,13 +138,13 @@ function writeChanged(
 /** The fields after `message-id`. */
 function writeProperties(
   writer: Writer,
-  head: JmsHead,
-  body: JmsBody,
+  { body, head }: { head: JmsHead; body: JmsBody },
   { destination, expiresMs }: Dispatch,
+  format: typeof addressOf,
 ): void {
   const contentType = body.kind === 'object' ? JAVA_OBJECT : head.contentType
-  writer.null().text(addressOf(destination))
-  writer.text(head.type).text(head.replyTo && addressOf(head.replyTo))
+  writer.null().text(format(destination))
+  writer.text(head.type).text(head.replyTo && format(head.replyTo))
   writeId(writer, head.correlationId)
     .symbol(asSymbol(contentType))
     .symbol(asSymbol(encodingOf(head, body)))

@@ -19,18 +19,21 @@ export const JAVA_OBJECT = 'application/x-java-serialized-object'
 /** The items of the sections before the body. Each can be read once. */
 export class Sections {
   header = NO_ITEMS
+  deliveryAnnotations = NO_ITEMS
   annotations = NO_ITEMS
   properties = NO_ITEMS
   application = NO_ITEMS
   /** Where the sections begin that a consumer gets: those after the header and the delivery annotations. */
   forwardedAt: number
-  /** Where the application properties are, or would be. */
+  /** Where the properties and the application properties are, or would be. */
+  propertiesAt: number
   applicationAt: number
   bodyAt: number
 
   constructor(buffer: Buffer, at: number, end: number) {
     const reader = new Reader(buffer, at, end)
     this.forwardedAt = at
+    this.propertiesAt = at
     this.applicationAt = at
     this.bodyAt = at
     for (let last = D.header - 1; reader.hasMore; this.bodyAt = reader.at) {
@@ -58,11 +61,12 @@ export class Sections {
 
   #read(section: number, reader: Reader): void {
     if (section === D.header) this.header = reader.list()
-    else if (section === D.deliveryAnnotations) reader.map()
+    else if (section === D.deliveryAnnotations) this.deliveryAnnotations = reader.map()
     else if (section === D.messageAnnotations) this.annotations = reader.map()
     else if (section === D.properties) this.properties = reader.list()
     else this.application = reader.map()
     if (section <= D.deliveryAnnotations) this.forwardedAt = reader.at
+    if (section <= D.messageAnnotations) this.propertiesAt = reader.at
     if (section <= D.properties) this.applicationAt = reader.at
   }
 }

@@ -3,10 +3,11 @@ import { MqError } from '../../../base/errors.ts'
 import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
 import { NEEDS_SYNC, REFUSED, ROUTED } from '../../../broker/exchanges/model/outcome.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { Address } from '../../../protocol/jms/address.ts'
 import { type Destination, exchangeOf, keyOf } from '../../../protocol/jms/destination.ts'
 import { CLIENT_ONLY } from '../../contract/send-window.ts'
 import type { Session } from '../model/parts.ts'
-import { Refusal } from '../model/refusal.ts'
+import { Refusal, UNROUTED } from '../model/refusal.ts'
 import type { Sending } from '../model/requests.ts'
 import type { Destinations } from './destinations.ts'
 import { checkRoom, type Transaction } from './transaction.ts'
@@ -37,7 +38,7 @@ export class Sender {
     checkBodySize(parts.broker, message)
     checkRoom(sending)
     if (!isAwaited && !transaction && this.#dropsLateReply(destinations)) return 0
-    for (const destination of destinations) this.#destinations.admitSend(destination)
+    for (const destination of destinations) this.#admit(destination, message)
     let outcome = 0
     if (transaction) transaction.add(sending, parts.broker.queues.nowMs)
     else outcome = this.#storeAlone(sending)
@@ -54,6 +55,7 @@ export class Sender {
     const routes = fresh.flatMap(({ destinations, message }) =>
       destinations.map((destination, at) => {
         // it may have been deleted since the send
+        if (lacksQueue(this.#session, destination)) throw UNROUTED
         if (destination.kind === 'queue' && !isDirectReplyKey(destination.name))
           this.#destinations.queueOf(destination.name)
         return host.publisher.route(this.#addressed(at === 0 ? message : message.copy(), destination))
@@ -66,6 +68,12 @@ export class Sender {
     for (const { message } of routes) this.#replyDirectly(message)
     for (const sending of fresh) this.#mark(sending)
     return [...outcomes, ...sendings.map((each) => this.#needsOf(each))].reduce((all, each) => all | each, 0)
+  }
+
+  #admit(address: Address, { moreKeys }: QueueMessage): void {
+    if (lacksQueue(this.#session, address)) throw UNROUTED
+    this.#destinations.admitSend(address)
+    for (const key of moreKeys) this.#session.permit.toPublish(exchangeOf(address), key)
   }
 
   /** A refusal would end the connection or the link of a responder, only because one requester has left. */
@@ -94,17 +102,23 @@ export class Sender {
 
   #store(sending: Sending): number {
     if (this.#isRepeated(sending)) return this.#needsOf(sending)
-    const message = this.#addressed(sending.message, sending.destinations[0] as Destination)
-    const outcome = this.#session.host.publisher.publishWhole(message, this.#session)
+    const session = this.#session
+    const { publisher } = session.host
+    const address = sending.destinations[0] as Address
+    const message = this.#addressed(sending.message, address)
+    // in RabbitMQ, a full queue does not keep a message from the others
+    const outcome = address.isStrict
+      ? publisher.publish(message, session)
+      : publisher.publishWhole(message, session)
     if (outcome & REFUSED) throw fullQueue(message)
-    this.#replyDirectly(message)
+    if (!this.#replyDirectly(message) && address.isStrict && !(outcome & ROUTED)) throw UNROUTED
     this.#mark(sending)
     return outcome | this.#needsOf(sending)
   }
 
-  #replyDirectly(message: QueueMessage): void {
+  #replyDirectly(message: QueueMessage): boolean {
     const { host, parts } = this.#session
-    if (message.delayMs <= 0) parts.broker.hosts.replies.route(host.name, message)
+    return message.delayMs <= 0 && parts.broker.hosts.replies.route(host.name, message)
   }
 
   /** After a failover, a client replays its transaction, and also repeats the send that was under way. */
@@ -137,6 +151,12 @@ export class Sender {
     message.origin = this.#session.origin
     return message
   }
+}
+
+/** Whether a strict address names a missing queue. */
+export function lacksQueue({ host }: Session, address: Address): boolean {
+  if (!address.isStrict || exchangeOf(address) !== '') return false
+  return !host.queues.find(keyOf(address)) && !isDirectReplyKey(address.name)
 }
 
 function fullQueue({ key }: QueueMessage): Refusal {

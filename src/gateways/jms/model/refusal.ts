@@ -26,6 +26,9 @@ export class Refusal extends Error {
   }
 }
 
+/** No queue has got a message for a strict `Address`. That is frequent, so all share this object. */
+export const UNROUTED: Refusal = new Refusal('destination', 'the message has no route to a queue')
+
 const BY_HOST_REASON: Readonly<Record<HostReason, Reason>> = {
   accessRefused: 'security',
   notAllowed: 'security',

@@ -1,0 +1,291 @@
+// The paths and status codes are those of RabbitMQ 4.2.
+import { subjectOf } from '../../../access/host-permit.ts'
+import type { Logger } from '../../../base/host.ts'
+import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
+import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
+import { unmet } from '../../../broker/exchanges/model/host-error.ts'
+import { isTable, NO_FIELDS, type Table, textOf, type Value } from '../../../broker/exchanges/model/table.ts'
+import { idFrom } from '../../../broker/metadata/topic-ids.ts'
+import type { Queue } from '../../../broker/queues/model/queue.ts'
+import { unescaped } from '../../../protocol/jms/address.ts'
+import type { Session } from '../../jms/model/parts.ts'
+import { type Reason, Refusal, refusalOf } from '../../jms/model/refusal.ts'
+import { type GivenRequest, type Response, typedOf } from './messages.ts'
+
+const STATUSES: Readonly<Partial<Record<Reason, number>>> = {
+  ...{ security: 403, destination: 404, internal: 500, resource: 503, unavailable: 503 },
+}
+
+/** The fields of each body, with their defaults. */
+const QUEUE = { durable: true, exclusive: false, auto_delete: false, arguments: NO_FIELDS }
+const EXCHANGE = { type: 'direct', durable: true, auto_delete: false, internal: false, arguments: NO_FIELDS }
+const BINDING = {
+  source: '',
+  destination_queue: '',
+  destination_exchange: '',
+  binding_key: '',
+  arguments: NO_FIELDS,
+}
+
+const DONE: Response = { status: 204 }
+
+/** As the management API names it. */
+export function nodeOf(group: string): string {
+  return `ternmq@${group}`
+}
+
+export function failureOf(error: unknown, log: Logger): Response {
+  const { message, reason } = refusalOf(error, log)
+  return { status: message.startsWith('inequivalent arg') ? 409 : (STATUSES[reason] ?? 400), body: message }
+}
+
+/** One request to the management node, with the permissions and the audit of the same method of AMQP 0-9-1. */
+export class Request {
+  /** That of the method. */
+  name = ''
+  /** Whether it has changed something durable. */
+  hasDefined = false
+  readonly #session: Session
+  readonly #given: GivenRequest
+
+  constructor(session: Session, given: GivenRequest) {
+    this.#session = session
+    this.#given = given
+  }
+
+  /** After `busy`, it can be called again. */
+  run(): Response | Promise<Response> {
+    const { method, target } = this.#given
+    const [, kind, segment = '', rest = '', query = ''] =
+      /^\/(\w+)(?:\/([^/?]+))?([^?]*)(?:\?(.*))?$/s.exec(target) ?? []
+    const name = unescaped(segment)
+    switch (`${method} /${kind}${segment && '/*'}${rest}`) {
+      case 'GET /queues/*':
+        return this.#inspectQueue(name)
+      case 'PUT /queues/*':
+        return this.#declareQueue(name)
+      case 'DELETE /queues/*':
+        return this.#deleteQueue(name)
+      case 'DELETE /queues/*/messages':
+        return this.#purgeQueue(name)
+      case 'PUT /exchanges/*':
+        return this.#declareExchange(name)
+      case 'DELETE /exchanges/*':
+        return this.#deleteExchange(name)
+      case 'POST /bindings':
+        return this.#bind()
+      case 'GET /bindings':
+        return this.#listBindings(new URLSearchParams(query))
+      case 'DELETE /bindings/*':
+        return this.#unbind(new URLSearchParams(segment.replaceAll('+', '%2B').replaceAll(';', '&')))
+      default:
+        throw unmet(`the request ${method} ${target.slice(0, 255)} is not supported`)
+    }
+  }
+
+  /** A responder asks for the queue of its requester, so that of another connection is not locked here. */
+  #inspectQueue(name: string): Response {
+    const { host, parts } = this.#session
+    if (isDirectReplyKey(name) && parts.broker.hosts.replies.find(host.name, name))
+      return this.#described(200, {
+        ...QUEUE,
+        name,
+        type: 'classic',
+        durable: false,
+        message_count: 0,
+        consumer_count: 1,
+      })
+    const queue = host.queues.find(name)
+    return this.#queueResponse(
+      200,
+      host.queues.inspect(name, (queue && host.queues.ownerOf(queue)) ?? this.#session),
+    )
+  }
+
+  #declareQueue(name: string): Response {
+    const { host, permit } = this.#session
+    const { arguments: table, auto_delete, durable, exclusive } = this.#fields(QUEUE)
+    const isNew = !host.queues.find(name)
+    this.name = 'queue.declare'
+    permit.toDeclare('queue', name, table)
+    const flags = { isDurable: durable, isExclusive: exclusive, isAutoDelete: auto_delete }
+    const queue = host.queues.declare({ name, ...flags, arguments: table }, this.#session)
+    if (isNew && isDurable(queue)) this.#defined(subjectOf('queue', name), `arguments=${textOf(table)}`)
+    return this.#queueResponse(isNew ? 201 : 200, queue)
+  }
+
+  #deleteQueue(name: string): Response {
+    const { host, permit } = this.#session
+    this.name = 'queue.delete'
+    permit.require('configure', 'queue', name)
+    const found = host.queues.find(name)
+    const count = host.queues.delete(name, this.#session)
+    if (isDurable(found)) this.#defined(subjectOf('queue', name), `messages=${count}`)
+    return { status: 200, body: typedOf({ message_count: count }) }
+  }
+
+  #purgeQueue(name: string): Response {
+    const { host, permit } = this.#session
+    this.name = 'queue.purge'
+    permit.require('read', 'queue', name)
+    const count = host.queues.purge(name, this.#session)
+    if (count > 0) permit.audit(this.name, subjectOf('queue', name), `messages=${count}`)
+    return { status: 200, body: typedOf({ message_count: count }) }
+  }
+
+  #declareExchange(name: string): Response {
+    const { host, permit } = this.#session
+    const { arguments: table, auto_delete, durable, internal, type } = this.#fields(EXCHANGE)
+    this.name = 'exchange.declare'
+    permit.toDeclare('exchange', name, table)
+    const flags = { isDurable: durable, isAutoDelete: auto_delete, isInternal: internal }
+    if (host.exchanges.declare({ name, type, ...flags, arguments: table }, permit.login.name) && durable)
+      this.#defined(subjectOf('exchange', name), `type=${type} arguments=${textOf(table)}`)
+    return DONE
+  }
+
+  #deleteExchange(name: string): Response {
+    const { host, permit } = this.#session
+    this.name = 'exchange.delete'
+    permit.require('configure', 'exchange', name)
+    const found = host.exchanges.find(name)
+    host.exchanges.delete(name)
+    if (found?.isDurable) this.#defined(subjectOf('exchange', name))
+    return DONE
+  }
+
+  async #bind(): Promise<Response> {
+    const {
+      arguments: table,
+      binding_key: key,
+      destination_exchange,
+      destination_queue,
+      source,
+    } = this.#fields(BINDING)
+    const kind = destination_queue === '' ? 'exchange' : 'queue'
+    const binding: Binding = {
+      source,
+      kind,
+      destination: destination_queue || destination_exchange,
+      key,
+      arguments: table,
+    }
+    this.name = `${kind}.bind`
+    this.#session.permit.toBind(binding)
+    await this.#session.host.bindings.prepare(binding)
+    return this.#change('add', binding)
+  }
+
+  #unbind(query: URLSearchParams): Response {
+    const [place, hash] = [placeOf(query), query.get('args')]
+    this.name = `${place.kind}.unbind`
+    this.#session.permit.toBind(place)
+    const binding = hash ? this.#bindingsAt(place).find((each) => hashOf(each) === hash) : place
+    return binding ? this.#change('remove', binding) : DONE
+  }
+
+  /** Java's client unbinds the one whose arguments equal its own, so each is listed with both widths of integers. */
+  #listBindings(query: URLSearchParams): Response {
+    const place = placeOf(query)
+    const { destination, key, kind, source } = place
+    this.name = `${kind}.unbind`
+    this.#session.permit.toBind(place)
+    const [src, dst, bound] = [source, destination, key].map(encodeURIComponent)
+    const body = this.#bindingsAt(place).flatMap((binding) => {
+      const location = `/bindings/src=${src};dst${kind[0]}=${dst};key=${bound};args=${hashOf(binding)}`
+      const row = {
+        source,
+        [`destination_${kind}`]: destination,
+        binding_key: key,
+        arguments: binding.arguments,
+        location,
+      }
+      const [narrow, wide] = [typedOf(row, true), typedOf(row)]
+      return /[:,[]-?\d/.test(textOf(binding.arguments)) ? [narrow, wide] : [wide]
+    })
+    return { status: 200, body }
+  }
+
+  #bindingsAt({ destination, key, kind, source }: Binding): Binding[] {
+    return [...this.#session.host.bindings.to(kind, destination)].filter(
+      (each) => each.source === source && each.key === key,
+    )
+  }
+
+  #change(verb: 'add' | 'remove', binding: Binding): Response {
+    const { host } = this.#session
+    const { destination, key, kind, source } = binding
+    const isLasting =
+      kind === 'queue'
+        ? isDurable(host.queues.find(destination))
+        : host.exchanges.find(destination)?.isDurable
+    if (host.bindings[verb](binding, this.#session) && isLasting)
+      this.#defined(`${subjectOf('exchange', source)} ${subjectOf(kind, destination)}`, `key=${key}`)
+    return DONE
+  }
+
+  #defined(subject: string, details?: string): void {
+    this.hasDefined = true
+    this.#session.permit.audit(this.name, subject, details)
+  }
+
+  #queueResponse(status: number, queue: Queue): Response {
+    const { queues } = this.#session.host
+    const {
+      arguments: table,
+      isAutoDelete,
+      isDurable: durable,
+      isExclusive,
+      name,
+      type,
+    } = queues.definitionOf(queue)
+    const { consumers, ready } = queues.statusOf(queue)
+    const flags = { durable, exclusive: isExclusive, auto_delete: isAutoDelete }
+    return this.#described(status, {
+      name,
+      type,
+      ...flags,
+      arguments: table,
+      message_count: ready,
+      consumer_count: consumers,
+    })
+  }
+
+  #described(status: number, queue: Table): Response {
+    const { host, parts } = this.#session
+    return {
+      status,
+      body: typedOf({ ...queue, vhost: host.name }),
+      node: nodeOf(parts.broker.settings.brokerName),
+    }
+  }
+
+  #fields<Fields extends Table>(defaults: Fields): Fields {
+    const { body } = this.#given
+    const typeOf = (value: Value | undefined): string =>
+      typeof value === 'object' ? String(isTable(value)) : typeof value
+    for (const [name, value] of Object.entries(body))
+      if (typeOf(value) !== typeOf(defaults[name]))
+        throw new Refusal('invalid', `the field ${name} is unknown, or has the wrong type`)
+    return { ...defaults, ...body }
+  }
+}
+
+function isDurable(queue: Queue | undefined): boolean {
+  return queue?.shape.lifetime === 'durable'
+}
+
+/** A binding without arguments. */
+function placeOf(query: URLSearchParams): Binding {
+  const [source, queue, exchange, key] = ['src', 'dstq', 'dste', 'key'].map(
+    (name) => query.get(name) ?? undefined,
+  )
+  const destination = queue ?? exchange
+  if (source === undefined || destination === undefined || key === undefined)
+    throw unmet('a binding needs src, key, and dstq or dste')
+  return { source, kind: queue === undefined ? 'exchange' : 'queue', destination, key, arguments: NO_FIELDS }
+}
+
+function hashOf({ arguments: table }: Binding): string {
+  return Object.keys(table).length === 0 ? '' : idFrom(textOf(table))
+}
