@@ -15,6 +15,18 @@ import { managementSuite } from '../management/suite.mjs'
 import { withBroker } from './brokers.mjs'
 
 const kit = new SuiteKit({ folder: 'test/amqp', withBroker, Scene })
+/** For RabbitMQ's clients of AMQP 1.0. */
+const kit10 = new SuiteKit({
+  folder: 'test/amqp/amqp10',
+  withBroker: (options, use) =>
+    withBroker(options, async (broker) => {
+      if (options.setup === 'users') {
+        await broker.api('PUT', 'users/limited', { password: 'a-long-secret', tags: '' })
+        await broker.api('PUT', 'permissions/%2F/limited', { configure: '^own', write: '^own', read: '^own' })
+      }
+      await use(broker)
+    }),
+})
 
 const amqplibChecks = {
   ...{ ...connectionChecks, ...exchangeChecks, ...publishingChecks, ...queueChecks },
@@ -29,6 +41,9 @@ export const suites = [
   { ...kit.scenes('follower', amqplibChecks, { shape: 'raft' }), isTernmqOnly: true },
   kit.java('java', 'ClientChecks'),
   kit.java('spring', 'SpringChecks'),
+  kit10.java('java10', 'RabbitChecks'),
+  kit10.java('users10', 'PermissionChecks', { setup: 'users' }),
+  kit10.python('python10'),
   kit.python('pika'),
   kit.python('dramatiq'),
   kit.scenes('nestjs', nestChecks),
