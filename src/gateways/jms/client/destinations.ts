@@ -1,8 +1,9 @@
 import { HostDenial, subjectOf } from '../../../access/host-permit.ts'
 import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
-import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
+import type { Binding, QueueDefinition } from '../../../broker/exchanges/model/definitions.ts'
 import { JMS_ARGUMENT, OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
 import { NO_FIELDS, type Table } from '../../../broker/exchanges/model/table.ts'
+import { completed } from '../../../broker/exchanges/rules/queue-arguments.ts'
 import { checkName } from '../../../broker/exchanges/rules/value-checks.ts'
 import type { Queue, QueueShape } from '../../../broker/queues/model/queue.ts'
 import {
@@ -17,6 +18,7 @@ import {
 } from '../../../protocol/jms/destination.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
+import type { QueueTerms } from '../model/requests.ts'
 
 /** A transient queue survives a leader change without its consumers. */
 const ORPHAN_MS_MAX = 60_000
@@ -35,13 +37,13 @@ export class Destinations {
   }
 
   /** Each send calls it. A gateway can do so too, to refuse a producer. */
-  admitSend(destination: Destination): void {
+  admitSend(destination: Destination, terms?: QueueTerms): void {
     const { host, permit } = this.#session
     const { kind, name } = destination
     if (kind === 'queue') {
       if (isDirectReplyKey(name)) return
       if (!permit.login.may('write', host.name, 'amq.default')) permit.require('write', 'queue', name)
-      this.queueOf(name)
+      this.queueOf(name, terms)
     } else if (isTemporary(destination)) this.#temporary(destination)
     else {
       checkName('the name of a topic', name)
@@ -66,19 +68,38 @@ export class Destinations {
     else permit.toSubscribe(bindingPlaceOf(destination))
   }
 
-  /** Creates it on first use. */
-  queueOf(name: string, lifetime: QueueShape['lifetime'] = 'durable'): Queue {
+  /** Creates it on first use, so that the declaration of an AMQP client with the same terms matches it. */
+  queueOf(name: string, terms?: QueueTerms, isDurable = true): Queue {
     const { host, permit } = this.#session
     const known = host.queues.find(name)
-    if (known) return known
+    if (known) return terms ? this.checkArguments(known, terms.arguments) : known
     const topic = virtualTopicOf(name)
     if (OWN_QUEUE.test(name) || name.startsWith('amq.'))
       throw new Refusal('destination', `the queue ${name} does not exist, and its prefix is reserved`)
     if (name === '' || (!topic && hasWildcard(name)))
       throw new Refusal('destination', `'${name}' is not the name of one queue`)
-    permit.require('configure', 'queue', name)
+    const { arguments: own = NO_FIELDS, isAutoDelete = false } = terms ?? {}
+    permit.toDeclare('queue', name, own)
     if (topic) this.admitReading(topic)
-    return this.declare(name, lifetime, 'queue', topic ? [bindingOf(topic, name)] : [])
+    const given = { name, isDurable, isAutoDelete, isExclusive: false, arguments: own }
+    const { type } = completed(given, host.state.settings.defaultQueueType)
+    const isJms = type === 'classic' && Object.keys(own).length === 0
+    return this.#create(
+      isJms ? { ...given, arguments: { [JMS_ARGUMENT]: 'queue' } } : given,
+      topic ? [bindingOf(topic, name)] : [],
+    )
+  }
+
+  /** A queue with the rules of JMS may be from 0.12.0, which ignored these arguments. Its clients must keep working. */
+  checkArguments(queue: Queue, given: Table): Queue {
+    const own = this.#session.host.queues.definitionOf(queue).arguments
+    for (const [name, value] of Object.entries(given)) {
+      if (own[name] === value) continue
+      if (own[JMS_ARGUMENT] === undefined || name.startsWith('x-dead-letter-'))
+        throw new Refusal('invalid', `the queue ${queue.name} exists, and its ${name} is not '${value}'`)
+      this.#session.ignore(`the STOMP header ${name} for an existing queue`)
+    }
+    return queue
   }
 
   /** Creates a destination that the client has named. A topic needs no creation. */
@@ -147,9 +168,6 @@ export class Destinations {
     bindings: readonly Binding[] = [],
     more: Table = NO_FIELDS,
   ): Queue {
-    const session = this.#session
-    const { host, permit } = session
-    this.checkRoom(name)
     const flags = {
       isDurable: lifetime === 'durable',
       isExclusive: lifetime === 'connection',
@@ -157,18 +175,26 @@ export class Destinations {
     }
     const table = {
       [JMS_ARGUMENT]: kind,
-      'x-queue-type': 'classic',
-      ...more,
       ...(flags.isAutoDelete && { 'x-expires': ORPHAN_MS_MAX }),
+      ...more,
+      'x-queue-type': 'classic',
     }
-    const queue = host.queues.declare({ name, ...flags, arguments: table }, session)
+    return this.#create({ name, ...flags, arguments: table }, bindings)
+  }
+
+  #create(definition: QueueDefinition, bindings: readonly Binding[]): Queue {
+    const session = this.#session
+    const { host, permit } = session
+    const { isDurable, name } = definition
+    this.checkRoom(name)
+    const queue = host.queues.declare(definition, session)
     try {
       for (const binding of bindings) host.bindings.add(binding, session)
     } catch (error) {
       host.queues.delete(name, session)
       throw error
     }
-    if (flags.isDurable) permit.audit('queue.declare', subjectOf('queue', name))
+    if (isDurable) permit.audit('queue.declare', subjectOf('queue', name))
     return queue
   }
 

@@ -117,6 +117,8 @@ export class JmsConsumer implements ReaderOwner {
       for (const { destination } of this.readers.values())
         for (const each of destination ? [destination] : this.#topics)
           this.session.destinations.admitReading(each)
+      const { subscription } = this.order
+      if (subscription && this.#topics.length > 0) this.session.subscriptions.admitQueue(subscription)
     })
   }
 
@@ -171,7 +173,7 @@ export class JmsConsumer implements ReaderOwner {
     const name = keyOf(given)
     const destination: Destination = given.kind === 'exchange' ? { kind: 'queue', name } : given
     destinations.admitReading(destination)
-    destinations.queueOf(name)
+    destinations.queueOf(name, given.kind === 'queue' ? this.order.terms : undefined)
     const [queue, topic] = [host.queues.get(name, session), virtualTopicOf(name)]
     // an operator may have declared it
     if (

@@ -5,7 +5,7 @@ import {
   NO_LOCAL_ARGUMENT,
   SELECTOR_ARGUMENT,
 } from '../../../broker/exchanges/model/jms-format.ts'
-import { isList, isTable, textOf } from '../../../broker/exchanges/model/table.ts'
+import { isList, isTable, NO_FIELDS, textOf } from '../../../broker/exchanges/model/table.ts'
 import { idFrom } from '../../../broker/metadata/topic-ids.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { destinationAt, isTemporary } from '../../../protocol/jms/destination.ts'
@@ -46,6 +46,10 @@ export class Subscriptions {
   }
 
   delete(named: Omit<SubscriptionName, 'isShared'>): void {
+    if (this.#isQueueName(named)) {
+      this.#destinations.delete({ kind: 'queue', name: named.name })
+      return
+    }
     const queue = this.#find(named)
     if (!queue) throw new Refusal('destination', `the subscription ${named.name} does not exist`)
     this.#delete(queue, named.name)
@@ -53,32 +57,59 @@ export class Subscriptions {
 
   /** Another interest replaces a subscription, with its messages. */
   open(interest: Interest, named: SubscriptionName | undefined): Queue {
-    const name = named
-      ? this.#nameOf(named)
-      : `jms.subscriber.${this.#session.parts.random.bytes(16).toString('base64url')}`
-    const bindings = this.#bindingsFor(interest, name)
-    if (!named) return this.#destinations.declare(name, 'connection', 'subscription', bindings)
-    if (interest.destinations.some(isTemporary))
+    const { host, parts, permit } = this.#session
+    if (named && interest.destinations.some(isTemporary))
       throw new Refusal('destination', 'a temporary topic cannot have a durable or shared subscription')
-    if (interest.isNoLocal && named.isGlobal)
+    if (interest.isNoLocal && named?.isGlobal)
       throw new Refusal(
         'invalid',
         'only a subscription that belongs to a client id can leave out local messages',
       )
-    return this.#resume(named, bindings, () =>
-      this.#destinations.declare(
-        name,
-        named.isDurable ? 'durable' : 'transient',
-        named.isShared ? 'shared' : 'subscription',
-        bindings,
-        {
-          [INTEREST_ARGUMENT]: [
-            bindings.map(({ key, source }) => [source, key]),
-            bindings[0]?.arguments ?? {},
-          ],
-        },
-      ),
-    )
+    if (named && this.#isQueueName(named)) return this.#openQueue(interest, named)
+    const name = named ? this.#nameOf(named) : `jms.subscriber.${parts.random.bytes(16).toString('base64url')}`
+    const bindings = this.#bindingsFor(interest, name)
+    const given = interest.terms?.arguments ?? NO_FIELDS
+    const { 'x-dead-letter-exchange': target } = given
+    if (typeof target === 'string' && !host.queues.find(name)) permit.require('write', 'exchange', target)
+    const stored = [bindings.map(({ key, source }) => [source, key]), bindings[0]?.arguments ?? {}]
+    const queue = named
+      ? this.#resume(named, bindings, () =>
+          this.#destinations.declare(
+            name,
+            named.isDurable ? 'durable' : 'transient',
+            named.isShared ? 'shared' : 'subscription',
+            bindings,
+            { ...given, [INTEREST_ARGUMENT]: stored },
+          ),
+        )
+      : this.#destinations.declare(name, 'connection', 'subscription', bindings, given)
+    return this.#destinations.checkArguments(queue, given)
+  }
+
+  /** A subscription in an ordinary queue needs the permission for that queue too. */
+  admitQueue(named: SubscriptionName): void {
+    if (this.#isQueueName(named)) this.#session.permit.require('read', 'queue', named.name)
+  }
+
+  /** As in RabbitMQ, each subscriber adds its bindings. */
+  #openQueue(interest: Interest, named: SubscriptionName): Queue {
+    const { host, permit } = this.#session
+    const { arguments: given = NO_FIELDS, isAutoDelete = true } = interest.terms ?? {}
+    const bindings = this.#bindingsFor(interest, named.name, false)
+    this.admitQueue(named)
+    for (const binding of bindings) {
+      permit.toBind(binding)
+      host.bindings.check(binding, this.#session)
+    }
+    const terms = { isAutoDelete, arguments: given }
+    const queue = this.#destinations.queueOf(named.name, terms, named.queue?.isDurable)
+    for (const binding of bindings) host.bindings.add(binding, this.#session)
+    return queue
+  }
+
+  /** 0.12.0 gave such a subscription a name of the broker. It stays in use, because it can have messages. */
+  #isQueueName(named: Omit<SubscriptionName, 'isShared'>): boolean {
+    return named.queue !== undefined && !this.#session.host.queues.find(this.#nameOf(named))
   }
 
   #delete(queue: Queue, name: string): void {
@@ -140,9 +171,9 @@ export class Subscriptions {
     return `jms.${isDurable ? 'durable' : 'shared'}.${Buffer.byteLength(text) > NAME_BYTES_MAX ? idFrom(text) : text}`
   }
 
-  #bindingsFor({ destinations, isNoLocal, selector }: Interest, queue: string): Binding[] {
+  #bindingsFor({ destinations, isNoLocal, selector }: Interest, queue: string, isMarked = true): Binding[] {
     const table = {
-      [JMS_ARGUMENT]: true,
+      ...(isMarked && { [JMS_ARGUMENT]: true }),
       ...(selector?.trim() && { [SELECTOR_ARGUMENT]: selector }),
       ...(isNoLocal && { [NO_LOCAL_ARGUMENT]: this.#session.origin }),
     }

@@ -1,4 +1,5 @@
 // What a gateway passes to its `JmsClient`.
+import type { Table } from '../../../broker/exchanges/model/table.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 import type { Refusal } from './refusal.ts'
@@ -38,6 +39,14 @@ export interface SubscriptionName {
   readonly isShared: boolean
   /** Whether it is the same for all client ids. */
   readonly isGlobal: boolean
+  /** Set if the name is that of an ordinary queue, as in RabbitMQ. */
+  readonly queue?: { readonly isDurable: boolean }
+}
+
+/** What RabbitMQ's STOMP clients state about the queue that they use. */
+export interface QueueTerms {
+  readonly isAutoDelete: boolean | undefined
+  readonly arguments: Table
 }
 
 /** What a consumer gets. A subscription keeps it. */
@@ -46,6 +55,7 @@ export interface Interest {
   readonly destinations: readonly Destination[]
   readonly selector?: string | undefined
   readonly isNoLocal?: boolean
+  readonly terms?: QueueTerms | undefined
 }
 
 export interface ConsumerOrder extends Interest {

@@ -13,6 +13,9 @@ import { flagOf, type Headers, headersOf, lineOf, linesOf } from './headers.ts'
 
 const [IS_BYTES, HAS_GROUP] = [1, 2]
 
+/** RabbitMQ's header for the property `message_id` of AMQP. */
+export const AMQP_ID = 'amqp-message-id'
+
 /** Headers for the fields of `JmsHead`. */
 const FIELDS = new Map(
   Object.entries<(head: JmsHead) => string | number | undefined>({
@@ -43,7 +46,7 @@ export const stompFormat: JmsFormat = {
       isPersistent: flagOf(headers, 'persistent') ?? false,
       priority: Math.min(Number(headers.get('priority') ?? DEFAULT_PRIORITY), 9),
       timestampMs: Number(headers.get('timestamp')?.match(/^\d{1,15}$/)?.[0] ?? 0),
-      messageId: headers.get('message-id'),
+      messageId: headers.get(AMQP_ID) ?? headers.get('message-id'),
       correlationId: headers.get('correlation-id'),
       replyTo: destinationOf(headers.get('reply-to') ?? ''),
       type: headers.get('type'),
@@ -98,7 +101,7 @@ function textOf(value: Typed): string {
 }
 
 function isProperty(name: string): boolean {
-  return isPassed(name) && !FIELDS.has(name.trim())
+  return isPassed(name) && !FIELDS.has(name.trim()) && name.trim() !== AMQP_ID
 }
 
 function isPassed(name: string): boolean {

@@ -4,6 +4,7 @@ import { CONVERTS_STRINGS } from '../../../protocol/sql/selector.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { ConsumerOrder, SubscriptionName } from '../../jms/model/requests.ts'
 import { flagOf, type Headers, integerOf, required } from '../codec/headers.ts'
+import { queueTermsOf } from './queue-terms.ts'
 
 /** As in ActiveMQ. */
 const PREFETCH = 1000
@@ -24,6 +25,7 @@ export function orderOf(headers: Headers, destinations: readonly Destination[]):
   return {
     address,
     destinations,
+    terms: queueTermsOf(headers),
     tag: headers.get('id') ?? address,
     // all headers are text, so `price > 5` would never match otherwise
     selector: !selector || selector.startsWith(CONVERTS_STRINGS) ? selector : CONVERTS_STRINGS + selector,
@@ -49,7 +51,7 @@ export function removedBy(headers: Headers, active: StompOrder | undefined): Sub
   if (named || !isDurable(headers)) return named
   if (!active) return sharedSubscription(headers, true)
   const { destinations, subscription } = active
-  return subscription?.isDurable && destinations.some((each) => exchangeOf(each) !== '')
+  return (subscription?.queue ?? subscription)?.isDurable && destinations.some((each) => exchangeOf(each) !== '')
     ? subscription
     : undefined
 }
@@ -64,7 +66,8 @@ function clientsSubscription(headers: Headers): SubscriptionName | undefined {
 function sharedSubscription(headers: Headers, isKept: boolean): SubscriptionName | undefined {
   if (!isKept && !headers.has('x-queue-name')) return undefined
   const name = headers.get('x-queue-name') ?? `${required(headers, 'id')}@${required(headers, 'destination')}`
-  return { name, isDurable: isKept, isShared: true, isGlobal: true }
+  const queue = headers.has('x-queue-name') && { queue: { isDurable: isDurable(headers) } }
+  return { name, isDurable: isKept, isShared: true, isGlobal: true, ...queue }
 }
 
 function isDurable(headers: Headers): boolean {

@@ -10,6 +10,7 @@ import { flagOf, type Headers, integerOf, required } from '../codec/headers.ts'
 import { stompFormat, storedHead } from '../codec/stomp-format.ts'
 import { AddressBook } from './address-book.ts'
 import { type Client, entryBytes } from './parts.ts'
+import { queueTermsOf } from './queue-terms.ts'
 import { Subscribers } from './subscribers.ts'
 
 const NO_BYTES = Buffer.alloc(0)
@@ -70,6 +71,8 @@ export class StompSession {
     const replyTo = headers.get('reply-to')
     readTerms(message, headers, nowMs)
     sending.destinations = this.#addresses.resolve(required(headers, 'destination'))
+    const terms = queueTermsOf(headers)
+    if (terms) for (const each of sending.destinations) this.#client.destinations.admitSend(each, terms)
     sending.isPersistent = flagOf(headers, 'persistent') ?? false
     if (replyTo !== undefined) {
       this.#subscribers.expectReplies(replyTo)

@@ -1,3 +1,4 @@
+import { DEFAULT_FORMAT } from '../../../broker/exchanges/model/message-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { encodingOf } from '../../../protocol/jms/content.ts'
 import { plainBodyOf } from '../../../protocol/jms/plain-body.ts'
@@ -8,7 +9,7 @@ import type { Refusal } from '../../jms/model/refusal.ts'
 import type { Dispatch, Sink, Verdict } from '../../jms/model/requests.ts'
 import type { StompWriter } from '../codec/frame-writer.ts'
 import { lineOf, unescaped } from '../codec/headers.ts'
-import { convertedLines, stompFormat, storedLines } from '../codec/stomp-format.ts'
+import { AMQP_ID, convertedLines, stompFormat, storedLines } from '../codec/stomp-format.ts'
 import type { AckIds } from './ack-ids.ts'
 import type { AddressBook } from './address-book.ts'
 import type { StompOrder } from './orders.ts'
@@ -59,6 +60,7 @@ export class Subscriber implements Sink {
     const own = typed ? convertedLines(typed, fallbackIdOf(message)) : storedLines(message)
     let lines = `${this.#line}${addresses.lineOf(destination)}expires:${expiresMs}\n`
     if (redeliveries > 0) lines += `redelivered:true\nJMSXDeliveryCount:${redeliveries + 1}\n`
+    if (message.format === DEFAULT_FORMAT) lines += lineOf(AMQP_ID, head?.messageId)
     if (body.kind !== 'text' || bytes.includes(0)) lines += `content-length:${bytes.length}\n`
     writer.write('MESSAGE', lines + (this.order.isPresettled ? own : this.#withAckId(own, tag)), bytes)
     return bytes.length

@@ -3,7 +3,7 @@ import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
 import type { StompWriter } from '../codec/frame-writer.ts'
-import { flagOf, type Headers, required } from '../codec/headers.ts'
+import { type Headers, required } from '../codec/headers.ts'
 import { AckIds } from './ack-ids.ts'
 import type { AddressBook } from './address-book.ts'
 import { orderOf, removedBy, type StompOrder } from './orders.ts'
@@ -33,7 +33,7 @@ export class Subscribers {
     if (this.#implicit.has(order.address)) this.#close(order.address)
     if (this.#byId.get(order.tag)?.isOpen)
       throw new Refusal('invalid', 'the id of the subscription is in use')
-    this.#prepareQueues(order, flagOf(headers, 'auto-delete') ?? false)
+    this.#requireQueues(order)
     return this.client.whenPrepared(order, () => this.#open(order, receipt))
   }
 
@@ -72,14 +72,12 @@ export class Subscribers {
   }
 
   /** `/amq/queue/` creates no queue. */
-  #prepareQueues(order: StompOrder, isAutoDelete: boolean): void {
+  #requireQueues(order: StompOrder): void {
     const { destinations, host } = this.client
     for (const each of order.destinations) {
-      const mustExist = each.kind === 'exchange' && exchangeOf(each) === ''
-      if (!mustExist && !(each.kind === 'queue' && isAutoDelete)) continue
+      if (each.kind !== 'exchange' || exchangeOf(each) !== '') continue
       destinations.admitReading({ kind: 'queue', name: each.name })
-      if (mustExist) host.queues.get(each.name, this.client)
-      else destinations.queueOf(each.name, 'transient')
+      host.queues.get(each.name, this.client)
     }
   }
 
