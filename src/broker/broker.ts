@@ -344,6 +344,7 @@ export class Broker extends Lifecycle {
         topics: () => topics.memoryBytes,
         groups: () => groups.memoryBytes + offsets.memoryBytes,
         consumers: () => clients.memoryBytes + locks.memoryBytes,
+        definitions: () => this.bridge.delays.sends.memoryBytes,
       },
     })
     this.register({ checkTables: () => refuseLostPolicies(store, policies) })

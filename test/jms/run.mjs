@@ -7,13 +7,19 @@ import { suitesWith } from './runner/suites.mjs'
 const given = optionsOf('test:jms', {
   classic: { type: 'boolean' },
   artemis: { type: 'boolean' },
+  rabbitmq: { type: 'boolean' },
   kills: { type: 'string' },
 })
 const kills = Number(given?.kills ?? 2)
-const suites = suitesWith(kills)
+const isRabbitmq = Boolean(given?.rabbitmq) || given?.target === 'rabbitmq'
+// a suite is for one of the two dialects
+const suites = suitesWith(kills).map((suite) =>
+  (suite.isForRabbitmq ?? false) === isRabbitmq ? suite : { ...suite, isTernmqOnly: true },
+)
 
 const help = `npm run test:jms -- [options]
   --classic, --artemis   run against this ActiveMQ, which tests the checks themselves
+  --rabbitmq             run the suite rabbit-stomp against RabbitMQ
   --only a,b             run only these suites
   --check a,b            run only these checks
   --kills N              kills in each of the suites kills and leaders (default: 2)

@@ -2,6 +2,7 @@ import type { DelayCount, PendingDelay, PendingList } from '../../protocol/body/
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { DUE_PREFIX } from '../bridge/topics/host-topics.ts'
 import type { Broker } from '../broker.ts'
 import { DeletionMarks } from '../metadata/deletion-marks.ts'
 import { TimerKind } from '../timer/index/timer-entry.ts'
@@ -58,7 +59,12 @@ export async function countDelays(
   isShown: (topic: string) => boolean,
 ): Promise<PendingList<DelayCount>> {
   const levels = await countLevels(broker)
-  const counts = broker.timers.counts().waiting.filter(({ topic }) => isShown(topic))
+  const cancelledIn = (topic: string): number =>
+    topic.startsWith(DUE_PREFIX) ? broker.bridge.delays.sends.cancelledIn(topic).length : 0
+  const counts = broker.timers
+    .counts()
+    .waiting.map(({ count, topic }) => ({ topic, count: count - cancelledIn(topic) }))
+    .filter(({ count, topic }) => count > 0 && isShown(topic))
   const seen = new Set<string>()
   const isLast = ({ topic }: PendingDelay): boolean => isShown(topic) && seen.add(topic).size >= counts.length
   const first =

@@ -2,13 +2,16 @@ import { messageOf } from '../../base/errors.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
-import type { TimerEntry } from './index/timer-entry.ts'
+import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import { TimerCheckpoints } from './timer-checkpoints.ts'
 import type { TimerCounts, TimerWeight } from './timer-counts.ts'
 import { TimerDispatch } from './timer-dispatch.ts'
 import { TimerFeed } from './timer-feed.ts'
 import { TimerMoves } from './timer-moves.ts'
 import { HEAP_SIZE_MAX, RETRY_INTERVAL_MS, type TimerParts, TimerState } from './timer-state.ts'
+
+/** Milliseconds between two looks at an index that is not complete. */
+const WAIT_MS = 5
 
 /**
  * Delivers messages with an arbitrary delay or delivery time (RocketMQ's TimerMessageStore). Each
@@ -63,6 +66,22 @@ export class TimerSchedule implements BrokerFeature {
   /** The entries of the index, the next one first. */
   upcoming(): AsyncIterable<TimerEntry> {
     return this.#state.index.upcoming()
+  }
+
+  /**
+   * Like `upcoming`, but with all timers that were stored before the call, also those that are being stored again.
+   * @throws MqError shuttingDown
+   */
+  async *waiting(): AsyncGenerator<TimerEntry> {
+    const state = this.#state
+    const { end } = this.progress
+    while (state.moving || this.progress.indexed < end) {
+      await state.scope.sleep(WAIT_MS)
+      await state.endOfTurn()
+    }
+    const rolling = state.flights.entries().filter(({ kind }) => kind === TimerKind.ROLL)
+    yield* this.upcoming()
+    yield* rolling
   }
 
   /** Whether a recall that has left the index deletes a message. */

@@ -5,6 +5,7 @@ import static interop.Jms.*;
 
 import jakarta.jms.*;
 
+import java.util.Objects;
 import java.util.concurrent.LinkedBlockingQueue;
 
 import org.springframework.jms.connection.CachingConnectionFactory;
@@ -14,6 +15,8 @@ import org.springframework.jms.listener.SessionAwareMessageListener;
 
 /** Messages between ActiveMQ's client and Qpid JMS, and Spring JMS on both. */
 public final class MixedChecks {
+    private static final String JOB = "scheduledJobId";
+
     public static void main(String[] names) {
         var toAmqp = new ContentChecks(openWire(OPENWIRE_URL), qpid(AMQP_URL));
         var toOpenWire = new ContentChecks(toAmqp.to(), toAmqp.from());
@@ -26,7 +29,29 @@ public final class MixedChecks {
         check("requests-to-openwire", toOpenWire::replies);
         check("spring-openwire", name -> spring(name, toAmqp.from()));
         check("spring-amqp", name -> spring(name, toAmqp.to()));
+        check("scheduler-openwire", name -> scheduler(name, toAmqp.from()));
+        check("scheduler-amqp", name -> scheduler(name, toAmqp.to()));
         run(names);
+    }
+
+    /** Lists two scheduled messages, and cancels the earlier one. */
+    private static void scheduler(String name, ConnectionFactory factory) throws Exception {
+        try (var jms = new Jms(factory)) {
+            var queue = jms.queue(name);
+            var scheduler = jms.topic("ActiveMQ.Scheduler.Management");
+            var inbox = jms.session.createTemporaryQueue();
+            var list = jms.session.createConsumer(inbox, "owner = '" + name + "'");
+            jms.producer.send(queue, jms.text("cancelled", "AMQ_SCHEDULED_DELAY", 6000L, "owner", name));
+            jms.producer.send(queue, jms.text("kept", "AMQ_SCHEDULED_DELAY", 6600L, "owner", name));
+            var browse = jms.text("", "AMQ_SCHEDULER_ACTION", "BROWSE", "ACTION_START_TIME", "0", "ACTION_END_TIME", Long.MAX_VALUE);
+            browse.setJMSReplyTo(inbox);
+            jms.producer.send(scheduler, browse);
+            var first = expect(list, "cancelled");
+            equal(first.getLongProperty("AMQ_SCHEDULED_DELAY"), 6000L);
+            jms.session.createProducer(scheduler).send(jms.text("", "AMQ_SCHEDULER_ACTION", "REMOVE", JOB, first.getStringProperty(JOB)));
+            var id = Objects.requireNonNull(expect(list, "kept").getStringProperty(JOB));
+            equal(expect(jms.consumer(queue), "kept").getStringProperty(JOB), id);
+        }
     }
 
     /** A transacted listener fails once. Only the reply of its second attempt arrives. */

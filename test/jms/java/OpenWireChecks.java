@@ -22,6 +22,9 @@ import org.apache.activemq.ActiveMQConnection;
 import org.apache.activemq.ActiveMQSession;
 import org.apache.activemq.ActiveMQSslConnectionFactory;
 import org.apache.activemq.ActiveMQXAConnectionFactory;
+import org.apache.activemq.advisory.DestinationSource;
+import org.apache.activemq.command.ActiveMQDestination;
+import org.apache.activemq.command.ActiveMQMessage;
 import org.apache.activemq.command.XATransactionId;
 
 /** Checks of ActiveMQ's client. Arguments: the names of checks. Default: all. */
@@ -39,6 +42,9 @@ public final class OpenWireChecks {
         check("composite", OpenWireChecks::composite);
         check("exclusive", OpenWireChecks::exclusive);
         check("delays", OpenWireChecks::delays);
+        check("originals", OpenWireChecks::originals);
+        check("queue-list", OpenWireChecks::queueList);
+        check("no-local-queue", OpenWireChecks::noLocalQueue);
         check("second-login", OpenWireChecks::secondLogin);
         if (System.getenv("BROKER_KIND").equals("ternmq")) {
             check("refusals", OpenWireChecks::refusals);
@@ -55,6 +61,53 @@ public final class OpenWireChecks {
 
     private static String[] numbers(int count) {
         return IntStream.range(0, count).mapToObj(String::valueOf).toArray(String[]::new);
+    }
+
+    private static void originals(String name) throws Exception {
+        try (var jms = new Jms(PLAIN)) {
+            var topic = jms.topic("VirtualTopic." + name);
+            var queue = jms.queue("Consumer.A.VirtualTopic." + name);
+            var consumer = jms.consumer(queue);
+            var composite = jms.queue(queue.getQueueName() + ",topic://" + name);
+            for (var sent : List.of(topic, composite, queue)) {
+                jms.send(sent, "a");
+                var message = (ActiveMQMessage) expect(consumer, "a");
+                equal(message.getJMSDestination(), queue);
+                equal(String.valueOf(message.getOriginalDestination()), sent == queue ? "null" : sent.toString());
+            }
+        }
+    }
+
+    private static void queueList(String name) throws Exception {
+        try (var jms = new Jms(PLAIN)) {
+            var connection = (ActiveMQConnection) jms.connection;
+            var events = new LinkedBlockingQueue<String>();
+            jms.send(jms.queue(name + ".old"), "a");
+            var source = new DestinationSource(connection);
+            source.setDestinationListener(event -> {
+                var changed = event.getDestination().getPhysicalName();
+                if (changed.startsWith(name)) events.add((event.isAddOperation() ? "+" : "-") + changed.substring(name.length()));
+            });
+            source.start();
+            equal(next(events), "+.old");
+            jms.send(jms.queue(name + ".new"), "a");
+            equal(next(events), "+.new");
+            connection.destroyDestination((ActiveMQDestination) jms.queue(name + ".old"));
+            equal(next(events), "-.old");
+            equal(source.getQueues().stream().filter(each -> each.getPhysicalName().startsWith(name)).toList(), List.of(jms.queue(name + ".new")));
+        }
+    }
+
+    private static void noLocalQueue(String name) throws Exception {
+        try (var jms = new Jms(PLAIN); var other = new Jms(PLAIN)) {
+            var queue = jms.queue(name);
+            try (var consumer = jms.session.createConsumer(queue, null, true)) {
+                jms.send(queue, "own");
+                other.send(queue, "foreign");
+                expect(consumer, "foreign");
+            }
+            other.drain(queue, "own");
+        }
     }
 
     private static void versions(String name) throws Exception {

@@ -6,7 +6,9 @@ import { rheaChecks } from '../rhea/checks.mjs'
 import { RheaScene } from '../rhea/scene.mjs'
 import { stompChecks } from '../stomp/checks.mjs'
 import { chromiumChecks } from '../stomp/chromium.mjs'
+import { rabbitChecks } from '../stomp/rabbit-checks.mjs'
 import { StompScene } from '../stomp/scene.mjs'
+import { scheduleChecks } from '../stomp/schedules.mjs'
 import { FOLDER, withBroker } from './brokers.mjs'
 
 const kit = new SuiteKit({ folder: 'test/jms', withBroker })
@@ -28,6 +30,9 @@ export function suitesWith(kills) {
     kit.java('mixed', 'MixedChecks'),
     matrixSuite,
     { ...stompKit.scenes('stomp', stompChecks), needs: [() => requireTools(['php'])] },
+    stompKit.scenes('schedules', scheduleChecks),
+    { ...stompKit.scenes('schedules-raft', scheduleChecks, { shape: 'raft' }), isTernmqOnly: true },
+    { ...stompKit.scenes('rabbit-stomp', rabbitChecks, { hasManagement: true }), isForRabbitmq: true },
     kit.java('relay', 'RelayChecks'),
     { ...kit.scenes('chromium', chromiumChecks), isTernmqOnly: true },
     kit.java('kills', 'KillChecks', killing),

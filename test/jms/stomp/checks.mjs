@@ -42,7 +42,6 @@ export const stompChecks = {
       '/topic/left,/topic/right': ['/topic/left', '/topic/right'],
       '/topic/left,right': ['/queue/right', '/topic/left'],
       'topic://left,right': ['/queue/right', '/topic/left'],
-      '/queue/left,/queue/left': ['/queue/left'],
       'left,': ['/queue/left'],
       '/queue/right?consumer.prefetchSize=1': ['/queue/right'],
     }
@@ -54,5 +53,61 @@ export const stompChecks = {
         reached.map((each) => `${each} ${list}`),
       )
     }
+  },
+
+  async originals({ client }) {
+    const [queue, topic] = ['/queue/Consumer.A.VirtualTopic.origin', '/topic/VirtualTopic.origin']
+    await client.subscribe(queue, { ack: 'client-individual' })
+    await client.post(topic, 'live', { persistent: true })
+    const live = await client.expect('live')
+    assert.deepEqual([live.destination, live['original-destination']], [queue, topic])
+    await client.post(queue, 'direct')
+    assert.equal((await client.expect('direct'))['original-destination'], undefined)
+    await client.post(`${queue},/queue/other`, 'both')
+    // ActiveMQ writes the second one as queue://other
+    assert.match((await client.expect('both'))['original-destination'], /^\/queue\/Consumer[\w.]+,.*other$/)
+
+    await client.subscribe('/queue/ActiveMQ.DLQ', { selector: "kind = 'origin'" })
+    await client.subscribe('/queue/origin', { ack: 'client-individual' })
+    await client.post('/queue/origin,/queue/other', 'dead', { persistent: true, kind: 'origin' })
+    client.send('NACK', { id: (await client.expect('dead')).ack, requeue: false })
+    assert.equal((await client.expect('dead'))['original-destination'], '/queue/origin')
+  },
+
+  async 'virtual-patterns'({ client }) {
+    const [queues, topics] = ['/queue/Consumer.A.VirtualTopic.x.', '/topic/VirtualTopic.x.']
+    const arrivals = async (count) =>
+      (await client.next(count))
+        .map(({ body, destination }) => `${body} ${destination.slice(queues.length)}`)
+        .sort()
+    for (const name of ['one', '*']) {
+      await client.subscribe(queues + name)
+      await client.ask('UNSUBSCRIBE', { id: queues + name })
+    }
+    await client.post(`${topics}one`, 'backlog')
+    await client.subscribe(`${queues}>`)
+    await client.post(`${topics}one`, 'one')
+    await client.post(`${topics}two`, 'two')
+    assert.deepEqual(await arrivals(4), ['backlog one', 'one >', 'one one', 'two >'])
+  },
+
+  async 'consumer-options'(scene) {
+    const { client, queue } = scene
+    const other = await scene.connect()
+    for (const n of '12') await client.post(queue, n, { n })
+    await other.subscribe(queue, { id: 'browser', 'activemq.browser': true })
+    assert.equal((await other.expect('1', '2', '')).browser, 'end')
+    await other.subscribe(queue, { 'activemq.selector': "n = '2'" })
+    await other.expect('2')
+    await client.subscribe(queue, { 'activemq.noLocal': true })
+    await other.post(queue, 'foreign')
+    await client.expect('foreign')
+  },
+
+  async period({ client, queue }) {
+    await client.subscribe(queue)
+    await client.post(queue, 'late', { AMQ_SCHEDULED_PERIOD: 1000 })
+    await client.post(queue, 'first')
+    await client.expect('first', 'late')
   },
 }

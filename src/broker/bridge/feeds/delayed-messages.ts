@@ -41,9 +41,9 @@ function hasDueTopic({ name, type }: ExchangeDefinition): boolean {
  * default exchange. A feed routes what arrives there.
  */
 export class DelayedMessages {
+  readonly sends: DelayedSends
   readonly #access: TopicAccess
   readonly #feeds: Feeds
-  readonly #sends: DelayedSends
   /** Those with a feed. All hosts share the default exchange, so the host stands for it. A reset of the engine replaces both. */
   readonly #topics = new WeakMap<ExchangeDefinition | VirtualHost, Topic>()
   readonly #untrimmed = new Set<Topic>()
@@ -51,11 +51,11 @@ export class DelayedMessages {
   constructor(access: TopicAccess, feeds: Feeds) {
     this.#access = access
     this.#feeds = feeds
-    this.#sends = new DelayedSends(access.parts)
+    this.sends = new DelayedSends(access.parts)
   }
 
   get tickets(): SendTickets {
-    return this.#sends.tickets
+    return this.sends.tickets
   }
 
   /** Whether messages may be waiting. It uses a replicated table, so it works in any role. */
@@ -86,7 +86,13 @@ export class DelayedMessages {
 
   storeSend({ host, message }: Route, mayReachTopic: boolean): void {
     // its ticket ties it to the entry
-    this.#hold(this.#open(host), this.#sends.wrap(message, mayReachTopic), Math.ceil(message.delayMs), false)
+    this.#hold(this.#open(host), this.sends.wrap(message, mayReachTopic), Math.ceil(message.delayMs), false)
+  }
+
+  /** Reads the timer of a delayed send. Undefined if it will not be routed. */
+  sendIn(record: RecordScan, topic: string): { ticket: number; message: QueueMessage } | undefined {
+    const { message, ticket } = this.sends.unwrap(this.#access.reader.originalOf(record))
+    return this.sends.isWanted(topic, ticket) ? { ticket, message: message.copy() } : undefined
   }
 
   #hold(due: Topic, message: QueueMessage, delayMs: number, isAtomic: boolean): void {
@@ -113,6 +119,7 @@ export class DelayedMessages {
     if (!hasDueTopic(exchange)) return
     const name = dueTopicOf(host, exchange.name)
     this.#feeds.close(name)
+    this.sends.forget(name)
     void this.#access.hostTopics.delete(name)
   }
 
@@ -153,7 +160,9 @@ export class DelayedMessages {
     this.#feeds.admit(message, record)
     let outcome = 0
     if (host)
-      outcome = delayer ? host.publisher.forward(delayer, message) : this.#sends.release(host, message)
+      outcome = delayer
+        ? host.publisher.forward(delayer, message)
+        : this.sends.release(host, record.topic, message)
     if (outcome & REFUSED) log.warn({ vhost, exchange }, 'a full queue has refused a delayed message')
     if (outcome & ROUTED) return
     engine.totals.unroutable++

@@ -64,4 +64,5 @@ export const DefinitionKind = {
   REMOTE_POSITION: 12,
   RECEIPT: 13,
   TICKET: 14,
+  CANCELLED_SEND: 15,
 } as const

@@ -30,7 +30,10 @@ export class DefinedMap<Item extends number | boolean | object> {
     this.#items.set(key, item)
   }
 
-  delete(key: string): void {
-    if (this.#items.delete(key)) this.#engine.define(this.#kind, JSON.stringify([key]), false)
+  /** @returns whether it existed */
+  delete(key: string): boolean {
+    const existed = this.#items.delete(key)
+    if (existed) this.#engine.define(this.#kind, JSON.stringify([key]), false)
+    return existed
   }
 }

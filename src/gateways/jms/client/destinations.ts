@@ -1,4 +1,5 @@
 import { HostDenial, subjectOf } from '../../../access/host-permit.ts'
+import { forEachInSteps } from '../../../base/steps.ts'
 import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
 import type { Binding, QueueDefinition } from '../../../broker/exchanges/model/definitions.ts'
 import { JMS_ARGUMENT, OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
@@ -14,8 +15,10 @@ import {
   hasWildcard,
   isTemporary,
   keyOf,
+  type Place,
   virtualTopicOf,
 } from '../../../protocol/jms/destination.ts'
+import { isScheduler } from '../model/delay.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { QueueTerms } from '../model/requests.ts'
@@ -38,18 +41,32 @@ export class Destinations {
 
   /** Each send calls it. A gateway can do so too, to refuse a producer. */
   admitSend(destination: Destination, terms?: QueueTerms): void {
+    const { kind, name } = destination
+    if (kind === 'queue' && isDirectReplyKey(name)) return
+    this.admitWriting(destination)
+    if (kind === 'queue') {
+      if (!isScheduler(destination)) this.queueOf(name, terms)
+    } else if (!isTemporary(destination)) this.#session.host.exchanges.get(exchangeOf(destination))
+  }
+
+  admitWriting(destination: Destination): void {
     const { host, permit } = this.#session
     const { kind, name } = destination
     if (kind === 'queue') {
-      if (isDirectReplyKey(name)) return
       if (!permit.login.may('write', host.name, 'amq.default')) permit.require('write', 'queue', name)
-      this.queueOf(name, terms)
     } else if (isTemporary(destination)) this.#temporary(destination)
     else {
       checkName('the name of a topic', name)
       permit.toPublish(exchangeOf(destination), name)
-      host.exchanges.get(exchangeOf(destination))
     }
+  }
+
+  /** Checks the permission for the topic of the other protocols with which a key begins, if there is one. */
+  admitTopicOf({ exchange, key }: Place, action: 'Pub' | 'Sub'): void {
+    const { host, parts, permit } = this.#session
+    const [topic = ''] = key.split('.')
+    if (exchange === 'amq.topic' && host.name === '/' && parts.broker.bridge.access.destination(topic))
+      permit.toUseTopic(topic, action)
   }
 
   hasVanished(destination: Destination): boolean {
@@ -149,15 +166,28 @@ export class Destinations {
     if (destination.kind === 'queue') permit.audit('queue.delete', subjectOf('queue', name))
   }
 
-  /** Reports the temporary destinations of the host now, and then each change. @returns a function that ends that */
-  watchTemporary(changed: (destination: Destination, exists: boolean) => void): () => void {
-    const { host, parts } = this.#session
+  /**
+   * Reports the temporary destinations of the host now, and then each change.
+   * @param hasQueues whether it also reports the queues for which the user has any permission
+   * @returns a function that ends that
+   */
+  watch(hasQueues: boolean, changed: (destination: Destination, exists: boolean) => void): () => void {
+    const { host, parts, permit } = this.#session
+    const { queues } = parts.broker
+    let isWatching = true
     const report = ({ isDeleted, name, shape }: Queue): void => {
       const destination = destinationAt({ exchange: '', key: name })
-      if (shape.space === host.name && isTemporary(destination)) changed(destination, !isDeleted)
+      if (!isWatching || shape.space !== host.name) return
+      if (isTemporary(destination) || (hasQueues && !OWN_QUEUE.test(name) && permit.sees(name)))
+        changed(destination, !isDeleted)
     }
-    for (const queue of parts.broker.queues.state.temporary) report(queue)
-    return parts.broker.queues.listen({ created: report, deleted: report })
+    if (hasQueues) void queues.inSlices(forEachInSteps(host.queues.all(), report))
+    else for (const queue of queues.state.temporary) report(queue)
+    const stop = queues.listen({ created: report, deleted: report })
+    return () => {
+      isWatching = false
+      stop()
+    }
   }
 
   /** Checks no permission of the virtual host. @param kind see `JMS_ARGUMENT` @param more further arguments */

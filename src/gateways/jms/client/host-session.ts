@@ -49,6 +49,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     redeliveries: 0,
     expiresMs: 0,
     destination: { kind: 'queue', name: '' },
+    original: undefined,
   }
   isEnded = false
   /** Set if `end` needs several turns. */

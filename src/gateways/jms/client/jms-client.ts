@@ -3,12 +3,16 @@ import { forEachInSteps } from '../../../base/steps.ts'
 import { NEEDS_SYNC } from '../../../broker/exchanges/model/outcome.ts'
 import { checkName } from '../../../broker/exchanges/rules/value-checks.ts'
 import { FEW_DELIVERIES } from '../../../broker/queues/model/receiver.ts'
+import type { JmsHead } from '../../../protocol/jms/content.ts'
+import { isScheduler } from '../model/delay.ts'
+import { compositeProperties } from '../model/originals.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { ConsumerOrder, Sending, Sink, Verdict } from '../model/requests.ts'
 import { Answers } from './answers.ts'
 import { bindingOf } from './destinations.ts'
 import { HostSession } from './host-session.ts'
 import { JmsConsumer } from './jms-consumer.ts'
+import { SchedulerRequest } from './scheduler.ts'
 import { Sender } from './sender.ts'
 import { copyOf, Transaction } from './transaction.ts'
 
@@ -39,9 +43,14 @@ export class JmsClient<Token> extends HostSession<Token> {
     transaction?: Transaction,
     isAwaited: boolean = token !== undefined,
   ): void {
+    const { destinations, message } = sending
     this.hasSent = true
     try {
-      this.#answers.accept(token, this.#sender.send(sending, transaction, isAwaited))
+      if (destinations.length > 1) this.#markComposite(sending)
+      if (destinations[0] && isScheduler(destinations[0])) {
+        this.destinations.admitSend(destinations[0])
+        this.#manage(this.parts.broker.hosts.formats.jms(message.format).headOf(message.copy()), token)
+      } else this.#answers.accept(token, this.#sender.send(sending, transaction, isAwaited))
     } catch (error) {
       if (isBusy(error)) this.#sendLater(copyOf(sending), token, transaction, isAwaited)
       else this.#sendFailed(error, token, transaction)
@@ -152,6 +161,32 @@ export class JmsClient<Token> extends HostSession<Token> {
   /** Called when a producer is closed, and repeats nothing any more. */
   forgetProducer(producer: string): void {
     if (this.parts.broker.queues.isServing) this.parts.broker.jms.marks.delete(producer)
+  }
+
+  #markComposite({ destinations, message }: Sending): void {
+    if (destinations.some(isScheduler))
+      throw new Refusal('destination', 'a request for the scheduler cannot have further destinations')
+    const format = this.parts.broker.hosts.formats.jms(message.format)
+    message.setHead(format.headWith(message, compositeProperties(destinations)))
+  }
+
+  /** As in ActiveMQ, the request is no part of a transaction. */
+  #manage(head: JmsHead, token: Token | undefined): void {
+    const reply = async (sending: Sending): Promise<void> => {
+      const send = (): void => this.#answers.accept(undefined, this.#sender.send(sending, undefined, true))
+      try {
+        send()
+      } catch (error) {
+        if (!isBusy(error)) throw error
+        await this.#repeat(send)
+      }
+    }
+    void this.peer.exclusive(
+      new SchedulerRequest(this, head).run(reply).then(
+        () => this.confirm(token, true),
+        (error) => this.#sendFailed(error, token, undefined),
+      ),
+    )
   }
 
   #commit(transaction: Transaction, token: Token | undefined): void {

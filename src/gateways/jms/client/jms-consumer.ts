@@ -5,6 +5,7 @@ import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts
 import { type Delivery, redeliveriesOf } from '../../../broker/queues/model/receiver.ts'
 import {
   type Destination,
+  destinationAt,
   exchangeOf,
   hasWildcard,
   keyOf,
@@ -52,7 +53,7 @@ export class JmsConsumer implements ReaderOwner {
   constructor(session: ConsumerOwner, order: ConsumerOrder, sink: Sink) {
     this.session = session
     this.order = order
-    this.selector = order.selector?.trim() ? compileSelector(order.selector) : undefined
+    this.selector = selectorOf(order)
     this.held = new HeldMessages(session.heldLimit)
     this.#sink = sink
     this.#topics = order.destinations.filter((each) => exchangeOf(each) !== '')
@@ -130,6 +131,10 @@ export class JmsConsumer implements ReaderOwner {
     dispatch.redeliveries = redeliveriesOf(delivery.returnCount, delivery.isRedelivered)
     dispatch.expiresMs = ttlMs < 0 ? 0 : storedMs + ttlMs + parts.broker.queues.state.shiftMs
     dispatch.destination = destination
+    dispatch.original =
+      destination.kind === 'queue' && message.exchange === 'amq.topic' && virtualTopicOf(destination.name)
+        ? destinationAt(message)
+        : undefined
     if (!isSettled) this.held.add(dispatch.tag, delivery)
     try {
       window.count(this.#sink.deliver(message, dispatch))
@@ -142,7 +147,8 @@ export class JmsConsumer implements ReaderOwner {
 
   lost(reader: QueueReader): void {
     this.#remove(reader)
-    if (this.#stopWatching) this.session.parts.turn.addWork(() => this.#dried?.(reader.queue))
+    const isOwn = this.order.destinations.some((each) => isPattern(each) && each.name === reader.queue.name)
+    if (this.#stopWatching && !isOwn) this.session.parts.turn.addWork(() => this.#dried?.(reader.queue))
     else this.#end(new Refusal('destination', `the queue ${reader.queue.name} is deleted`))
   }
 
@@ -158,7 +164,10 @@ export class JmsConsumer implements ReaderOwner {
     if (order.destinations.length === 0) throw new Refusal('destination', 'a consumer needs a destination')
     if (order.isBrowser && topics.length > 0) throw new Refusal('destination', 'only queues can be browsed')
     for (const topic of topics) session.destinations.admitReading(topic)
-    for (const queue of queues) if (!isPattern(queue)) this.#openQueue(queue)
+    const advisory = topics.find(({ name }) => name.startsWith('ActiveMQ.Advisory.'))
+    if (advisory) session.ignore(`a subscription to ${advisory.name.split('.', 3).join('.')}`)
+    // as in ActiveMQ, a pattern of a virtual topic has a queue of its own too
+    for (const queue of queues) if (!isPattern(queue) || virtualTopicOf(queue.name)) this.#openQueue(queue)
     if (queues.some(isPattern)) this.#watch(queues.filter(isPattern))
     if (topics.length > 0)
       this.#add(session.subscriptions.open({ ...order, destinations: topics }, order.subscription), undefined)
@@ -195,7 +204,7 @@ export class JmsConsumer implements ReaderOwner {
       const { isDeleted, name, shape } = queue
       if (isDeleted || shape.space !== host.name || shape.lifetime === 'connection' || !consumers.has(this))
         return
-      if (OWN_QUEUE.test(name) || !patterns.some((each) => matchesWildcards(each.name, name))) return
+      if (OWN_QUEUE.test(name) || !patterns.some((each) => reads(each.name, name))) return
       if (permit.login.may('read', host.name, name) && host.queues.typeOf(queue) !== 'stream')
         this.#add(queue, { kind: 'queue', name })
     }
@@ -253,5 +262,16 @@ export class JmsConsumer implements ReaderOwner {
 }
 
 function isPattern({ kind, name }: Destination): boolean {
-  return kind === 'queue' && hasWildcard(name) && !virtualTopicOf(name)
+  return kind === 'queue' && hasWildcard(name)
+}
+
+/** The queues of other patterns of virtual topics would only add copies. */
+function reads(pattern: string, queue: string): boolean {
+  return matchesWildcards(pattern, queue) && !(virtualTopicOf(pattern) && hasWildcard(queue))
+}
+
+function selectorOf({ isNoLocal, ownIdPrefix, selector }: ConsumerOrder): Selector | undefined {
+  const given = selector?.trim() ? compileSelector(selector) : undefined
+  if (!isNoLocal || !ownIdPrefix) return given
+  return (head) => !head.messageId?.startsWith(ownIdPrefix) && (given?.(head) ?? true)
 }

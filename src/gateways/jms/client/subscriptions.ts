@@ -66,7 +66,9 @@ export class Subscriptions {
         'only a subscription that belongs to a client id can leave out local messages',
       )
     if (named && this.#isQueueName(named)) return this.#openQueue(interest, named)
-    const name = named ? this.#nameOf(named) : `jms.subscriber.${parts.random.bytes(16).toString('base64url')}`
+    const name = named
+      ? this.#nameOf(named)
+      : `jms.subscriber.${parts.random.bytes(16).toString('base64url')}`
     const bindings = this.#bindingsFor(interest, name)
     const given = interest.terms?.arguments ?? NO_FIELDS
     const { 'x-dead-letter-exchange': target } = given
@@ -151,14 +153,8 @@ export class Subscriptions {
     const own = this.#bindingsTo(queue)
     if (own.length === 0) permit.require('read', 'queue', queue.name)
     for (const { key, source } of [...own, ...host.bindings.to('queue', queue.name)]) {
-      const [topic = ''] = key.split('.')
       permit.toSubscribe({ exchange: source, key })
-      if (
-        source === 'amq.topic' &&
-        host.name === '/' &&
-        this.#session.parts.broker.bridge.access.destination(topic)
-      )
-        this.#session.checkTopic(topic, 'Sub')
+      this.#destinations.admitTopicOf({ exchange: source, key }, 'Sub')
     }
     return queue
   }

@@ -66,6 +66,8 @@ export interface ConsumerOrder extends Interest {
   readonly subscription?: SubscriptionName | undefined
   /** Whether a message is consumed with its delivery. */
   readonly isPresettled?: boolean
+  /** For `isNoLocal` in queues, which do not store the origin: how the message ids of this connection begin. */
+  readonly ownIdPrefix?: string | undefined
   readonly isBrowser?: boolean
   readonly isExclusive?: boolean
   readonly priority?: number
@@ -81,6 +83,8 @@ export interface Dispatch {
   expiresMs: number
   /** That of the queue, or for a subscription that of the message. */
   destination: Destination
+  /** The virtual topic from which the queue has the message. */
+  original?: Destination | undefined
 }
 
 /** The gateway's side of a consumer. An error of `deliver` ends the connection, and `ended` must not throw. */

@@ -4,6 +4,7 @@ import { byteAt, putInt32 } from '../../../protocol/bytes/big-endian.ts'
 import type { JmsHead } from '../../../protocol/jms/content.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
+import { originalsIn } from '../../jms/model/originals.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
 import { MESSAGE_DISPATCH } from '../codec/commands.ts'
 import { writeDestinations } from '../codec/destinations.ts'
@@ -17,7 +18,6 @@ import {
   ID_AT,
   IS_COMPRESSED_AT,
   OPENWIRE_FORMAT,
-  originalDestinationsIn,
   originalDestinationsOf,
   readMessageId,
   skipHeaders,
@@ -62,12 +62,12 @@ export class Dispatcher {
     const foreign =
       stored.format === OPENWIRE_FORMAT ? undefined : this.#formats.jms(stored.format).headOf(stored)
     const message = foreign ? this.#converted(stored, foreign) : stored
-    const originals = foreign ? originalDestinationsIn(foreign) : originalDestinationsOf(stored)
+    const kept = foreign ? originalsIn(foreign.properties) : originalDestinationsOf(stored)
     const { body, bodyAt, bodyBytes, bodyEnd, head, headAt, headEnd } = message
     writer.reset(agreement.version).int(0).byte(MESSAGE_DISPATCH.type).zeros(COMMAND_BYTES)
     writer.raw(consumerId).raw(destination).type(byteAt(head, headAt)).zeros(COMMAND_BYTES)
     reader.set(head, headAt + ID_AT, headEnd)
-    this.#writeIds(destination, originals, dispatch.tag)
+    this.#writeIds(destination, dispatch.original ? [dispatch.original] : kept, dispatch.tag)
     const headersAt = reader.at
     const expirationAt = skipHeaders(reader)
     writer

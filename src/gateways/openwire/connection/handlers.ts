@@ -53,6 +53,8 @@ const HANDLERS: ReadonlyMap<number, Handler<Reader>> = new Map([
     consumers.get(consumerId.session, consumerId.value)?.setPrefetch(prefetch),
   ),
   confirmed(DESTINATION_INFO, ({ client }, { destinations, isRemoval }) => {
+    if (isRemoval && destinations.some(({ kind }) => kind === 'topic'))
+      client.ignore('the removal of a topic by OpenWire')
     for (const destination of destinations) client.destinations[isRemoval ? 'delete' : 'create'](destination)
   }),
   answering(REMOVE_SUBSCRIPTION, ({ client }, { name = '' }, token) => {

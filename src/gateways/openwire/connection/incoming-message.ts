@@ -4,6 +4,7 @@ import { int64At } from '../../../protocol/bytes/big-endian.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
 import type { Typed } from '../../../protocol/jms/typed.ts'
 import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
+import { keepOriginal } from '../../jms/model/originals.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import { readDestinations, skipDestination } from '../codec/destinations.ts'
@@ -16,7 +17,6 @@ import {
   HAS_CONTENT_AT,
   IS_COMPRESSED_AT,
   jmsPriorityOf,
-  keepOriginal,
   OPENWIRE_FORMAT,
   skipHeaders,
   skipProducerId,

@@ -10,6 +10,7 @@ import type { Token } from './replies.ts'
 type ConsumerInfo = ValueOf<typeof CONSUMER_INFO>
 
 const ADVISED: ReadonlyMap<string, Destination['kind']> = new Map([
+  ['ActiveMQ.Advisory.Queue', 'queue'],
   ['ActiveMQ.Advisory.TempQueue', 'tempQueue'],
   ['ActiveMQ.Advisory.TempTopic', 'tempTopic'],
 ])
@@ -26,6 +27,8 @@ export function subscribe(state: ClientState, info: ConsumerInfo, token: Token |
     client.confirm(token)
     return
   }
+  if (info.isRetroactive) client.ignore('the OpenWire option consumer.retroactive')
+  if (info.pendingMax > 0) client.ignore('the OpenWire option consumer.maximumPendingMessageLimit')
   const order = orderOf(info)
   const opening = client.whenPrepared(order, () => {
     consumers.add(consumerId, () => new Consumer(state, consumerId, order))
@@ -40,6 +43,7 @@ function orderOf(info: ConsumerInfo): ConsumerOrder {
   return {
     ...{ destinations, isBrowser, isExclusive, isNoLocal, priority, selector },
     tag: `${consumerId.connection}:${consumerId.session}:${consumerId.value}`,
+    ownIdPrefix: `${consumerId.connection}:`,
     prefetch: Math.max(info.prefetch, 0),
     subscription: subscription
       ? { name: subscription, isDurable: true, isShared: false, isGlobal: false }
@@ -54,13 +58,14 @@ function advise(
   topics: readonly Destination[],
 ): () => void {
   const { producerId } = ids
-  return client.destinations.watchTemporary((temporary, exists) => {
-    const destinations = topics.filter(({ name }) => ADVISED.get(name) === temporary.kind)
+  const hasQueues = topics.some(({ name }) => ADVISED.get(name) === 'queue')
+  return client.destinations.watch(hasQueues, (changed, exists) => {
+    const destinations = topics.filter(({ name }) => ADVISED.get(name) === changed.kind)
     if (destinations.length === 0 || client.isEnded) return
     const none = {
       ...{ producerId, destinations, type: 'Advisory' },
       messageId: { producerId, sequence: ++client.dispatch.tag },
-      advisory: { destinations: [temporary], isRemoval: !exists },
+      advisory: { destinations: [changed], isRemoval: !exists },
     }
     replies.send(MESSAGE_DISPATCH, { consumerId, destinations, message: { none } })
   })

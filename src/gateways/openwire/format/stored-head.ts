@@ -5,11 +5,11 @@
 //     timestamp (8), JMS type, properties
 // The body is the content as it was sent.
 
-import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
+import { ORIGINAL_ADDRESS } from '../../../broker/exchanges/model/jms-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { JmsHead } from '../../../protocol/jms/content.ts'
 import type { Destination } from '../../../protocol/jms/destination.ts'
-import type { Typed } from '../../../protocol/jms/typed.ts'
+import { originalsIn } from '../../jms/model/originals.ts'
 import { readDestinations, skipDestination, writeDestinations } from '../codec/destinations.ts'
 import { encodeMap, hasNameFrom, Primitives } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
@@ -79,25 +79,11 @@ export function decodeHead({ head, headAt, headEnd }: QueueMessage): JmsHead {
   }
 }
 
-/** Like `originalDestinationsIn`, for a message that was stored in this format. */
+/** Like `originalsIn`, for a message that was stored in this format. */
 export function originalDestinationsOf(message: QueueMessage): Destination[] {
   skipHeaders(atHeaders(headReader, message))
   const isMarked = headReader.flag() && headReader.int() > 0 && hasNameFrom(headReader, ORIGINAL_ADDRESS)
-  return isMarked ? originalDestinationsIn(decodeHead(message)) : []
-}
-
-/** Where a dead letter was sent. Empty for other messages. */
-export function originalDestinationsIn({ properties }: JmsHead): Destination[] {
-  const name = properties.get(ORIGINAL_ADDRESS)
-  if (typeof name !== 'string' || name.trim() === '') return []
-  return [{ kind: name === properties.get(ORIGINAL_QUEUE) ? 'queue' : 'topic', name }]
-}
-
-/** The reverse of `originalDestinationsIn`. A dead letter of TernMQ has the properties already. */
-export function keepOriginal(properties: Map<string, Typed>, { kind, name }: Destination): void {
-  if (properties.has(ORIGINAL_ADDRESS) || (kind !== 'queue' && kind !== 'topic')) return
-  properties.set(ORIGINAL_ADDRESS, name)
-  if (kind === 'queue') properties.set(ORIGINAL_QUEUE, name)
+  return isMarked ? originalsIn(decodeHead(message).properties) : []
 }
 
 /** For a message of another protocol. */

@@ -34,7 +34,7 @@ const FIELDS = new Map(
 
 /** Orders for the broker, and what only a broker may tell a consumer. Some clients trim names, or ignore their case. */
 const NOT_PASSED =
-  /^(|ack|browser|content-length|destination|expiration|expires|message-id|receipt|receipt-id|redelivered|subscription|transaction|amq_scheduled_delay|jmsxdeliverycount|jmsxuserid|user-id)$/i
+  /^(|ack|browser|content-length|destination|expiration|expires|message-id|receipt|receipt-id|redelivered|subscription|transaction|jmsxdeliverycount|jmsxuserid|user-id)$/i
 
 export const stompFormat: JmsFormat = {
   id: 5,
@@ -73,7 +73,9 @@ export const stompFormat: JmsFormat = {
 
 /** @param headers of a SEND, whose numbers have been checked */
 export function storedHead(messageId: string, headers: Headers): Buffer {
-  const flags = (headers.has('content-length') ? IS_BYTES : 0) | (headers.has('JMSXGroupID') ? HAS_GROUP : 0)
+  const type = headers.get('amq-msg-type')?.toLowerCase()
+  const isBytes = type === 'bytes' || (type !== 'text' && headers.has('content-length'))
+  const flags = (isBytes ? IS_BYTES : 0) | (headers.has('JMSXGroupID') ? HAS_GROUP : 0)
   let head = String.fromCharCode(flags) + lineOf('message-id', messageId)
   for (const [name, value] of headers) if (isPassed(name)) head += lineOf(name, value)
   return Buffer.from(head)

@@ -4,10 +4,14 @@ import { CONVERTS_STRINGS } from '../../../protocol/sql/selector.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { ConsumerOrder, SubscriptionName } from '../../jms/model/requests.ts'
 import { flagOf, type Headers, integerOf, required } from '../codec/headers.ts'
-import { queueTermsOf } from './queue-terms.ts'
+import { QUEUE_HEADERS, queueTermsOf } from './queue-terms.ts'
 
 /** As in ActiveMQ. */
 const PREFETCH = 1000
+
+/** The headers with the prefixes of the two dialects that apply to each destination, and those only for topics. */
+const USED = /^(activemq\.(browser|exclusive|noLocal|prefetchSize|priority|selector)|x-priority)$/
+const FOR_TOPICS = /^(activemq\.subscriptionName|durable-subscription-name|no-local|x-queue-name)$/
 
 export interface StompOrder extends ConsumerOrder {
   /** As the client has written it. */
@@ -16,10 +20,14 @@ export interface StompOrder extends ConsumerOrder {
 }
 
 /** In 1.0, a subscription needs no id. A prefetch of 0 is no limit. */
-export function orderOf(headers: Headers, destinations: readonly Destination[]): StompOrder {
+export function orderOf(
+  headers: Headers,
+  destinations: readonly Destination[],
+  ownIdPrefix?: string,
+): StompOrder {
   const address = required(headers, 'destination')
   const ack = headers.get('ack') ?? 'auto'
-  const selector = headers.get('selector')?.trim()
+  const selector = (headers.get('selector') ?? headers.get('activemq.selector'))?.trim()
   if (!['auto', 'client', 'client-individual'].includes(ack))
     throw new Refusal('invalid', 'the header ack must be auto, client or client-individual')
   return {
@@ -37,12 +45,25 @@ export function orderOf(headers: Headers, destinations: readonly Destination[]):
       sharedSubscription(headers, isDurable(headers) && flagOf(headers, 'auto-delete') === false),
     isPresettled: ack === 'auto',
     isCumulative: ack === 'client',
-    isBrowser: flagOf(headers, 'browser') ?? false,
+    isBrowser: flagOf(headers, 'browser') ?? flagOf(headers, 'activemq.browser') ?? false,
     isNoLocal: flagOf(headers, 'activemq.noLocal') ?? flagOf(headers, 'no-local') ?? false,
+    // RabbitMQ's header has no effect in a queue
+    ownIdPrefix: headers.has('activemq.noLocal') ? ownIdPrefix : undefined,
     isExclusive: flagOf(headers, 'activemq.exclusive') ?? flagOf(headers, 'exclusive') ?? false,
     priority:
       integerOf(headers, 'activemq.priority', -128) ?? integerOf(headers, 'x-priority', -(2 ** 31)) ?? 0,
   }
+}
+
+export function ignoredIn(headers: Headers, { destinations }: StompOrder): string[] {
+  const hasTopic = destinations.some((each) => exchangeOf(each) !== '')
+  const mayCreate = hasTopic || destinations.some(({ kind }) => kind === 'queue')
+  return [...headers.keys()].filter((name) => {
+    if (FOR_TOPICS.test(name)) return !hasTopic
+    if (name === 'durable') return !hasTopic && !isDurable(headers)
+    if (QUEUE_HEADERS.has(name)) return !mayCreate
+    return /^(activemq\.|x-|transformation$)/.test(name) && !USED.test(name)
+  })
 }
 
 /** Returns the durable subscription that an UNSUBSCRIBE deletes. */
@@ -51,7 +72,8 @@ export function removedBy(headers: Headers, active: StompOrder | undefined): Sub
   if (named || !isDurable(headers)) return named
   if (!active) return sharedSubscription(headers, true)
   const { destinations, subscription } = active
-  return (subscription?.queue ?? subscription)?.isDurable && destinations.some((each) => exchangeOf(each) !== '')
+  return (subscription?.queue ?? subscription)?.isDurable &&
+    destinations.some((each) => exchangeOf(each) !== '')
     ? subscription
     : undefined
 }

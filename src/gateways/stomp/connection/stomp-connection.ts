@@ -107,6 +107,9 @@ export class StompConnection extends JmsConnection<Receipt> {
       Buffer.concat([replayOf(headers, writer.isWebSocket), reader.unread()]),
     )
     if (!client) return
+    if ((greeting.host ?? client.host.name) !== client.host.name)
+      client.ignore('the STOMP header host with a name that no virtual host has')
+    if (headers.has('request-id')) client.ignore('the STOMP header request-id in CONNECT')
     this.#session = new StompSession(client, writer)
     const reply = {
       version,

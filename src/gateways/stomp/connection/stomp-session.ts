@@ -1,7 +1,7 @@
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
-import { delayOf, schedule } from '../../jms/model/delay.ts'
+import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Sending } from '../../jms/model/requests.ts'
 import type { StompReader } from '../codec/frame-reader.ts'
@@ -14,6 +14,16 @@ import { queueTermsOf } from './queue-terms.ts'
 import { Subscribers } from './subscribers.ts'
 
 const NO_BYTES = Buffer.alloc(0)
+
+/** ActiveMQ or RabbitMQ acts on them. */
+const IGNORED_IN_SEND = new Set([
+  'transformation',
+  'message-id',
+  'user-id',
+  'JMSXUserID',
+  'durable',
+  'exclusive',
+])
 
 /** Handles the frames after CONNECT. */
 export class StompSession {
@@ -34,7 +44,7 @@ export class StompSession {
     this.id = `ID:stomp-${client.parts.random.bytes(10).toString('hex')}`
     this.#client = client
     this.#addresses = new AddressBook(client)
-    this.#subscribers = new Subscribers(client, writer, this.#addresses)
+    this.#subscribers = new Subscribers(client, writer, this.#addresses, `${this.id}-`)
   }
 
   /** @throws what must refuse the frame */
@@ -70,6 +80,9 @@ export class StompSession {
     const transaction = this.#transactionOf(headers)
     const replyTo = headers.get('reply-to')
     readTerms(message, headers, nowMs)
+    headers.delete(DELAY_PROPERTY)
+    for (const name of headers.keys())
+      if (IGNORED_IN_SEND.has(name)) this.#client.ignore(`the STOMP header ${name} in SEND`)
     sending.destinations = this.#addresses.resolve(required(headers, 'destination'))
     const terms = queueTermsOf(headers)
     if (terms) for (const each of sending.destinations) this.#client.destinations.admitSend(each, terms)

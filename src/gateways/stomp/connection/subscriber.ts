@@ -1,12 +1,16 @@
+import { ORIGINAL_ADDRESS } from '../../../broker/exchanges/model/jms-format.ts'
 import { DEFAULT_FORMAT } from '../../../broker/exchanges/model/message-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { encodingOf } from '../../../protocol/jms/content.ts'
+import type { Destination } from '../../../protocol/jms/destination.ts'
 import { plainBodyOf } from '../../../protocol/jms/plain-body.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
+import { originalsIn } from '../../jms/model/originals.ts'
 import type { Refusal } from '../../jms/model/refusal.ts'
 import type { Dispatch, Sink, Verdict } from '../../jms/model/requests.ts'
+import { addressOf } from '../codec/addresses.ts'
 import type { StompWriter } from '../codec/frame-writer.ts'
 import { lineOf, unescaped } from '../codec/headers.ts'
 import { AMQP_ID, convertedLines, stompFormat, storedLines } from '../codec/stomp-format.ts'
@@ -48,7 +52,7 @@ export class Subscriber implements Sink {
     return (this.order.prefetch || Number.POSITIVE_INFINITY) - this.consumer.held.count
   }
 
-  deliver(message: QueueMessage, { destination, expiresMs, redeliveries, tag }: Dispatch): number {
+  deliver(message: QueueMessage, { destination, expiresMs, original, redeliveries, tag }: Dispatch): number {
     const { addresses, client, writer } = this.#owner
     const format = client.parts.broker.hosts.formats.jms(message.format)
     const body = format.bodyOf(message)
@@ -57,7 +61,12 @@ export class Subscriber implements Sink {
     // Spring would not convert JSON that is labelled as plain text
     const typed =
       head && body.kind !== 'text' ? { ...head, contentType, contentEncoding: encodingOf(head, body) } : head
-    const own = typed ? convertedLines(typed, fallbackIdOf(message)) : storedLines(message)
+    let own = typed ? convertedLines(typed, fallbackIdOf(message)) : storedLines(message)
+    if (original || own.includes(ORIGINAL_ADDRESS))
+      own = withOriginals(
+        own,
+        original ? [original] : originalsIn((head ?? format.headOf(message)).properties),
+      )
     let lines = `${this.#line}${addresses.lineOf(destination)}expires:${expiresMs}\n`
     if (redeliveries > 0) lines += `redelivered:true\nJMSXDeliveryCount:${redeliveries + 1}\n`
     if (message.format === DEFAULT_FORMAT) lines += lineOf(AMQP_ID, head?.messageId)
@@ -115,4 +124,11 @@ export class Subscriber implements Sink {
       `${this.#line}${lineOf('destination', this.order.address)}message-id:0\nbrowser:end\n`,
     )
   }
+}
+
+/** A consumer that has forwarded the message may have sent the header too. */
+function withOriginals(lines: string, originals: readonly Destination[]): string {
+  if (originals.length === 0) return lines
+  const line = lineOf('original-destination', originals.map(addressOf).join())
+  return lines.replace(/\noriginal-destination:[^\n]*/, '') + line
 }

@@ -6,7 +6,7 @@ import type { StompWriter } from '../codec/frame-writer.ts'
 import { type Headers, required } from '../codec/headers.ts'
 import { AckIds } from './ack-ids.ts'
 import type { AddressBook } from './address-book.ts'
-import { orderOf, removedBy, type StompOrder } from './orders.ts'
+import { ignoredIn, orderOf, removedBy, type StompOrder } from './orders.ts'
 import { type Client, entryBytes } from './parts.ts'
 import { Subscriber } from './subscriber.ts'
 
@@ -16,11 +16,13 @@ export class Subscribers {
   readonly writer: StompWriter
   readonly addresses: AddressBook
   readonly ackIds: AckIds<Subscriber>
+  readonly #ownIdPrefix: string
   readonly #byId = new Map<string, Subscriber>()
   /** The ids of those that `reply-to` has opened. */
   readonly #implicit = new Set<string>()
 
-  constructor(client: Client, writer: StompWriter, addresses: AddressBook) {
+  constructor(client: Client, writer: StompWriter, addresses: AddressBook, ownIdPrefix: string) {
+    this.#ownIdPrefix = ownIdPrefix
     this.client = client
     this.writer = writer
     this.addresses = addresses
@@ -29,7 +31,12 @@ export class Subscribers {
 
   /** @returns a promise if the subscription opens later */
   subscribe(headers: Headers, receipt: string | undefined): Promise<void> | undefined {
-    const order = orderOf(headers, this.addresses.resolve(required(headers, 'destination')))
+    const order = orderOf(
+      headers,
+      this.addresses.resolve(required(headers, 'destination')),
+      this.#ownIdPrefix,
+    )
+    for (const name of ignoredIn(headers, order)) this.client.ignore(`the STOMP header ${name} in SUBSCRIBE`)
     if (this.#implicit.has(order.address)) this.#close(order.address)
     if (this.#byId.get(order.tag)?.isOpen)
       throw new Refusal('invalid', 'the id of the subscription is in use')
