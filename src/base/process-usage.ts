@@ -10,6 +10,8 @@ export interface ProcessUsage {
   cpuSeconds(): number
   /** Undefined while the system cannot tell. */
   residentBytes(): number | undefined
+  /** Open files and sockets. Undefined while the system cannot tell. */
+  files(): { readonly count: number; readonly countMax: number } | undefined
   /** Nothing is measured before the first call. */
   loop(): LoopFigures
 }

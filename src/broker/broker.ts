@@ -1,5 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import type { Metric } from '../base/metric.ts'
+import { QUEUE_RULES } from '../base/release.ts'
 import { SparseLog } from '../base/sparse-log.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { Arrivals } from '../store/consume-queue/arrivals.ts'
@@ -288,6 +289,7 @@ export class Broker extends Lifecycle {
       memory: this.memory,
       random: random.fork('hosts'),
       useJms: () => store.features.use(JMS),
+      useFlags: () => store.features.use(QUEUE_RULES),
     })
     const { confirmations, deletions, hosts, queues: engine, quotas } = this
     const { starts } = retained

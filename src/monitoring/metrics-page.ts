@@ -25,6 +25,8 @@ export interface MetricsSource {
   readonly memory?: MemoryBudget
   /** The setting metricsLabel. */
   readonly labels?: Sample['labels']
+  /** Returns the setting amqpVersion. Undefined without metricsForRabbitmq. */
+  readonly rabbitmqVersion?: (() => string) | undefined
 }
 
 /** One reading of the metrics of the process. */
@@ -38,8 +40,8 @@ export function metricsOfProcess(source: MetricsSource): Metric<undefined>[] {
 }
 
 /** One reading of the metrics of a broker. */
-export function metricsOfBroker(broker: Broker): Metric<undefined>[] {
-  return [...boundTo(brokerMetrics, new Scrape(broker)), ...broker.gatewayMetrics]
+export function metricsOfBroker(broker: Broker, scrape: Scrape = new Scrape(broker)): Metric<undefined>[] {
+  return [...boundTo(brokerMetrics, scrape), ...broker.gatewayMetrics]
 }
 
 /** The labels of all series with RocketMQ 5's names. */
@@ -51,10 +53,25 @@ export function sharedLabelsOf({ broker, labels }: MetricsSource): Sample['label
 
 /** Creates the page that Prometheus reads, part by part as the caller takes them. */
 export async function* metricsParts(source: MetricsSource): AsyncGenerator<string> {
-  const { broker } = source
+  const { broker, labels = {}, rabbitmqVersion, usage } = source
+  const scrape = broker && new Scrape(broker)
   const text = textFor(source, sharedLabelsOf(source))
-  yield* text.add([...metricsOfProcess(source), ...(broker ? metricsOfBroker(broker) : [])], undefined)
+  yield* text.add(
+    [...metricsOfProcess(source), ...(broker ? metricsOfBroker(broker, scrape) : [])],
+    undefined,
+  )
   yield text.takeRest()
+  if (!scrape || !rabbitmqVersion) return
+  const { metricsOfRabbitmq } = await import('./exporter/exporter-code.ts')
+  const metrics = await metricsOfRabbitmq(scrape.broker, {
+    queues: await scrape.queues,
+    usage,
+    version: rabbitmqVersion(),
+  })
+  const own = new Set(metrics.flatMap((metric) => metric.labels))
+  const more = textFor(source, Object.fromEntries(Object.entries(labels).filter(([name]) => !own.has(name))))
+  yield* more.add(metrics, undefined)
+  yield more.takeRest()
 }
 
 /** Like `metricsParts`, with the names of rocketmq-exporter. */

@@ -50,6 +50,10 @@ export const metricsSettings = {
   ),
   metricsInDelta: flag(false, 'whether counters are exported as their increase since the last export'),
   metricsLabel: checked(text('', 'further labels of all metrics of a broker'), PAIRS, checkLabels),
+  metricsForRabbitmq: flag(
+    false,
+    "whether /metrics also has the rabbitmq_* series that RabbitMQ's board for Grafana reads",
+  ),
   metricsPromExporterPort: integer(5557, { min: 0, max: 65_535 }, 'port for PROM. 0: any free port'),
   metricsPromExporterHost: text('', 'address at which PROM listens. Empty: bindAddress', {
     pattern: new RegExp(`^(${HOST})?$`, 'i'),

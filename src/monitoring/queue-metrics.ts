@@ -26,6 +26,12 @@ export const queueMetrics: readonly Metric<Source>[] = [
     'unroutable',
     'Dead letters and delayed messages that had no destination, and MQTT messages that could not cross',
   ),
+  counter(
+    'ternmq_exchanges_unroutable_total',
+    'Published messages that had no destination',
+    [],
+    ({ broker }) => one(broker.hosts.traffic.unroutable),
+  ),
   total('lost', 'Messages of queues that could not be read'),
   counter(
     'ternmq_queues_dead_total',

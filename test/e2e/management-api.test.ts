@@ -25,6 +25,57 @@ describe('the management API', () => {
     assert.doesNotMatch(out, /hidden/)
   })
 
+  it('keeps a host protected after a restart and in an export, also from the command line', async (t) => {
+    const [{ api, system }, other] = [await amqpSite(t), await amqpSite(t)]
+    await api.expect(201, 'guest PUT vhosts/v')
+    await api.expect(204, 'guest POST vhosts/v/deletion/protection')
+    await system.stopBroker()
+    await system.startBroker()
+    await eventually(() => api.expect(412, 'guest DELETE vhosts/v'))
+    assert.match((await new TestCli(system).run('vhost', 'delete', 'v', '--yes')).error, /protected/)
+    await other.api.send('guest POST definitions', await api.expect(200, 'guest GET definitions'))
+    await other.api.expect(412, 'guest DELETE vhosts/v')
+  })
+
+  it('takes a host without its flags below their feature level', async (t) => {
+    const { api, system } = await amqpSite(t)
+    const { features } = system.broker?.store ?? assert.fail()
+    t.mock.method(features, 'allows', ({ level }: { level: number }) => level < 12)
+    await api.expect(201, 'guest PUT vhosts/v {"tracing":true}')
+    assert.match(JSON.stringify(await api.expect(400, 'guest POST vhosts/v/deletion/protection')), /upgrade/)
+    const vhosts = [{ name: 'v', metadata: { protected_from_deletion: true } }]
+    assert.match(JSON.stringify(await api.expect(200, 'guest POST definitions', { vhosts })), /upgrade/)
+    await api.expect(204, 'guest DELETE vhosts/v')
+  })
+
+  it('names the fields and parameters that have no effect', async (t) => {
+    const { api, system } = await amqpSite(t)
+    const logged: string[] = []
+    t.mock.method(system.log, 'warn', ({ request }: { request?: string }) => request && logged.push(request))
+    for (const name of ['a', 'b'])
+      await api.expect(201, `guest PUT queues/%2F/${name}`, {
+        name,
+        node: 'n',
+        exclusive: false,
+        durable: true,
+      })
+    await api.expect(200, 'guest GET queues?lengths_age=60&sort=name')
+    await api.expect(200, 'guest POST exchanges/%2F/amq.direct/publish', {
+      ...{ routing_key: 'k', payload: '', payload_encoding: 'string' },
+      properties: { ttl: 5, expiration: '5', headers: { own: 1 } },
+    })
+    assert.deepEqual(logged, [
+      'the field node of PUT /api/queues',
+      'the parameter lengths_age of the management API',
+      'the field properties.ttl of POST /api/exchanges/publish',
+    ])
+    const policies = [{ name: 'p', pattern: '', apply_to: 'streams', definition: { 'max-length': 1 } }]
+    assert.match(
+      JSON.stringify(await api.expect(200, 'guest POST definitions/%2F', { policies })),
+      /policy 'p'.*no effect: apply_to/,
+    )
+  })
+
   it('refuses a header whose name AMQP cannot encode', async (t) => {
     const { api } = await amqpSite(t)
     for (const [status, length] of [

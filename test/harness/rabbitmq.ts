@@ -17,7 +17,12 @@ const ERLANG_FLAGS = '+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_
 export interface RabbitmqOptions {
   /** Default: `RABBITMQ_VERSION`. */
   readonly version?: string | undefined
-  readonly plugins?: readonly ('management' | 'consistent_hash_exchange' | 'auth_mechanism_ssl')[]
+  readonly plugins?: readonly (
+    | 'management'
+    | 'prometheus'
+    | 'consistent_hash_exchange'
+    | 'auth_mechanism_ssl'
+  )[]
   /** Further lines of rabbitmq.conf. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Numbers of the Erlang application `rabbit` that rabbitmq.conf cannot set. */
@@ -51,6 +56,8 @@ export class Rabbitmq {
   readonly tlsPort: number
   /** Open with the plugin `management`. */
   readonly managementPort: number
+  /** Open with the plugin `prometheus`. */
+  readonly metricsPort: number
   readonly dir: string
   readonly #t: TestEnd
   readonly #ports: Ports
@@ -66,6 +73,7 @@ export class Rabbitmq {
     this.port = ports.broker
     this.tlsPort = ports.spare
     this.managementPort = ports.http
+    this.metricsPort = ports.grpc
     this.dir = dir ?? testFolder(t)
   }
 
@@ -107,6 +115,10 @@ export class Rabbitmq {
       ...(plugins.includes('management') && {
         'management.tcp.ip': '127.0.0.1',
         'management.tcp.port': this.managementPort,
+      }),
+      ...(plugins.includes('prometheus') && {
+        'prometheus.tcp.ip': '127.0.0.1',
+        'prometheus.tcp.port': this.metricsPort,
       }),
       ...(tls && {
         'listeners.ssl.1': `127.0.0.1:${this.tlsPort}`,

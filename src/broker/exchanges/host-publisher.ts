@@ -72,7 +72,7 @@ export class HostPublisher {
 
   /** Stores all messages or, if it throws, none. If a queue refuses a message, all results have `REFUSED`. */
   storeAll(routes: readonly RouteFinder[], actor: Actor): number[] {
-    const { engine, extension } = this.#state.parts
+    const { engine, extension, traffic } = this.#state.parts
     this.#state.checkExists()
     for (const route of routes) route.dropDeleted()
     const extended = routes.filter((route) => route.needsExtension)
@@ -94,6 +94,7 @@ export class HostPublisher {
       return isTaken
     }
     const isTaken = extended.length > 0 ? engine.together(bytesMax, store) : store()
+    for (const route of routes) traffic.published(this.#exchanges.find(route.message.exchange), route)
     return routes.map(({ outcome }) => (isTaken ? outcome : outcome | REFUSED))
   }
 
@@ -200,7 +201,9 @@ export class HostPublisher {
     const finder = this.#idleFinders.pop() ?? new RouteFinder(this.#state)
     try {
       this.#checked(finder.find(exchange, message, sender, accepts), actor)
-      return isWhole ? this.#storeWhole(finder) : this.storeChecked(finder)
+      const outcome = isWhole ? this.#storeWhole(finder) : this.storeChecked(finder)
+      if (sender === 'publisher') this.#state.parts.traffic.published(exchange, finder)
+      return outcome
     } finally {
       finder.clear()
       this.#idleFinders.push(finder)

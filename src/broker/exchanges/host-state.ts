@@ -3,6 +3,7 @@ import type { Clock, Logger, Random } from '../../base/host.ts'
 import { forEachInSteps, type StepJobs } from '../../base/steps.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { bindingBytesOf, exchangeBytesOf, HOST_BYTES, policyBytesOf } from './estimates.ts'
+import type { HostTraffic } from './host-traffic.ts'
 import type { MessageFormats } from './message-formats.ts'
 import type { Change, PolicyKind } from './model/change.ts'
 import type { ExchangeDefinition, HostSettings, Policy } from './model/definitions.ts'
@@ -46,6 +47,7 @@ export interface HostParts {
   readonly bytes: { definitions: number; bindings: number }
   readonly formats: MessageFormats
   readonly rates: QueueRates
+  readonly traffic: HostTraffic
   readonly clock: Clock
   readonly log: Logger
   readonly random: Random

@@ -12,6 +12,7 @@ import { routeDeadLetter } from './dead-letters.ts'
 import { DirectReplies } from './direct-replies.ts'
 import { HOST_BYTES } from './estimates.ts'
 import { DEFAULT_SETTINGS, type HostParts, HostState } from './host-state.ts'
+import { HostTraffic } from './host-traffic.ts'
 import { MessageFormats } from './message-formats.ts'
 import type { Change } from './model/change.ts'
 import type { HostConnection } from './model/clients.ts'
@@ -20,7 +21,7 @@ import { HostError } from './model/host-error.ts'
 import type { HostExtension } from './model/host-extension.ts'
 import { isEqual } from './model/table.ts'
 import { QueueRates } from './queue-rates.ts'
-import { checkHost } from './rules/host-settings.ts'
+import { changedHost } from './rules/host-settings.ts'
 import { VirtualHost } from './virtual-host.ts'
 
 /** Marks the changes of virtual hosts in the engine's journal. */
@@ -32,6 +33,8 @@ interface HostsParts extends Pick<HostParts, 'memory' | 'useJms'> {
   readonly log: Logger
   readonly random: Random
   readonly scope: Scope
+  /** Called before a flag of a host is stored. @throws MqError below its feature level */
+  useFlags(): void
 }
 
 /** The virtual hosts of this broker group, and their link to the queue engine. See docs/internals/exchanges.md. */
@@ -42,6 +45,7 @@ export class VirtualHosts {
     bindings: () => this.#parts.bytes.bindings,
   }
   readonly rates: QueueRates
+  readonly traffic = new HostTraffic()
   readonly replies: DirectReplies
   extension: HostExtension | undefined
   /** Set by `HostDirectory`, for the hosts that belong to another group. */
@@ -66,6 +70,7 @@ export class VirtualHosts {
       bytes: { definitions: 0, bindings: 0 },
       formats: this.formats,
       rates: this.rates,
+      traffic: this.traffic,
       log: new SparseLog(parts.log, parts.clock),
       jobs: new StepJobs(parts.clock),
       emptied: (host, exchange) => this.#emptied(host, exchange),
@@ -90,7 +95,9 @@ export class VirtualHosts {
     })
     engine.listen({
       serving: (isElected) => this.#takeOver(isElected),
+      created: () => void this.traffic.queuesCreated++,
       deleted: (queue) => {
+        this.traffic.queuesDeleted++
         const host = this.#hosts.get(queue.shape.space)
         host?.queues.deleted(queue)
         host?.bindings.queueDeleted(queue.name)
@@ -121,10 +128,16 @@ export class VirtualHosts {
   put(name: string, changes: Partial<HostSettings> = {}): boolean {
     const host = this.#hosts.get(name)
     if (host && this.#closing.has(host)) throw new MqError('busy', `vhost ${name} is being deleted`)
-    const settings = { ...(host?.settings ?? DEFAULT_SETTINGS), ...changes }
-    checkHost(name, settings)
+    const settings = this.changed(name, host?.settings, changes)
     if (!isEqual(settings, { ...host?.settings })) this.#parts.record(name, ['+host', settings])
     return !host
+  }
+
+  /** Returns settings that may be stored. @throws MqError */
+  changed(name: string, before: HostSettings | undefined, changes: Partial<HostSettings>): HostSettings {
+    const settings = changedHost(name, before ?? DEFAULT_SETTINGS, changes)
+    if (settings.isProtected || settings.isTraced) this.#parts.useFlags()
+    return settings
   }
 
   /** Called before a client creates a host. @throws MqError outOfMemory */
@@ -135,7 +148,7 @@ export class VirtualHosts {
   /** Follows an entry of the catalogue that places a host here. */
   take(name: string, { carried = '[]', id, settings }: HostEntry): void {
     if (!settings) return
-    this.put(name, settings)
+    this.put(name, { isProtected: false, isTraced: false, ...settings })
     const { state } = this.#ensure(name)
     if (state.id === id) return
     const changes: Change[] = [...JSON.parse(carried), ['+id', id]]
@@ -168,6 +181,7 @@ export class VirtualHosts {
     const host = this.find(name)
     if (!host) throw new HostError('notAllowed', `vhost ${name} not found`)
     host.connect(connection)
+    this.traffic.connectionsOpened++
     return host
   }
 

@@ -47,6 +47,20 @@ describe('the directory of virtual hosts', () => {
     assert.equal(of('b').catalogue.get(HOSTS, '/')?.group, 'a')
   })
 
+  it('refuses to delete a protected host, at any group', async () => {
+    const { hostsOf, of, put, test } = await setUp()
+    const protect = (isProtected: boolean) =>
+      test.run(of('a').hostDirectory.put('x', () => ({ isProtected })))
+    await put('a', 'x', 'b')
+    await protect(true)
+    assert.equal(of('b').hosts.get('x').settings.isProtected, true)
+    for (const at of ['a', 'b']) await assert.rejects(test.run(of(at).hostDirectory.delete('x')), /protected/)
+    await protect(false)
+    assert.ok(!('isProtected' in of('b').hosts.get('x').settings))
+    await test.run(of('a').hostDirectory.delete('x'))
+    assert.deepEqual(hostsOf('b'), [])
+  })
+
   it('removes the queues of hosts that were deleted or replaced while their group was down', async () => {
     const { addQueue, hostsOf, of, put, start, test } = await setUp()
     for (const name of ['/', 'kept', 'gone', 'anew']) {

@@ -10,7 +10,6 @@ import {
 import type { Draft } from '../catalogue/section.ts'
 import { DEFAULT_SETTINGS } from '../exchanges/host-state.ts'
 import { unmet } from '../exchanges/model/host-error.ts'
-import { checkHost } from '../exchanges/rules/host-settings.ts'
 import { type DirectoryParts, HostSection } from './host-section.ts'
 
 /** Each broker keeps the entry of a moved host in memory. */
@@ -96,16 +95,19 @@ export class HostDirectory {
           `vhost ${name} is on ${before.group}, and only the leader of that broker group can move it`,
         )
       const place = before ?? { id: this.#section.newId(), group: this.#chosen(draft, group) }
-      return { ...place, settings: edited(name, edit, before?.settings) }
+      return { ...place, settings: this.#edited(name, edit, before?.settings) }
     })
   }
 
   /** A group that is down deletes the queues at its start. @returns whether the host existed */
   async delete(name: string): Promise<boolean> {
     const { catalogue, hosts } = this.#parts
-    const remove = (before: HostEntry | undefined): HostEntry | undefined =>
-      before && name === DEFAULT_HOST ? { id: this.#section.newId(), group: before.group } : undefined
+    const remove = (before: HostEntry | undefined): HostEntry | undefined => {
+      checkUnprotected(name, before?.settings)
+      return before && name === DEFAULT_HOST ? { id: this.#section.newId(), group: before.group } : undefined
+    }
     const isOwn = this.#isOwn(name)
+    if (isOwn) checkUnprotected(name, hosts.find(name)?.settings)
     const existed = isOwn ? await hosts.delete(name) : !(await this.#record(name, remove))
     const isShared =
       isOwn && catalogue.isJoined && [...this.others().values()].some((names) => names.has(name))
@@ -154,7 +156,7 @@ export class HostDirectory {
       return await this.#record(name, (before, draft) => {
         if (before?.group !== catalogue.group) throw unmet(`vhost ${name} has changed meanwhile; try again`)
         const carried = this.#checkMovable(name) ?? before.carried
-        const settings = edit ? edited(name, edit, before.settings) : before.settings
+        const settings = edit ? this.#edited(name, edit, before.settings) : before.settings
         return { id: before.id, group: this.#chosen(draft, group), settings, carried }
       })
     } finally {
@@ -204,10 +206,15 @@ export class HostDirectory {
     if (state === 'active') return group
     throw unmet(`broker group ${group} is ${state ?? 'not in the catalogue'}, so it takes no virtual hosts`)
   }
+
+  #edited(name: string, edit: SettingsEdit, before = DEFAULT_SETTINGS): HostSettings {
+    return this.#parts.hosts.changed(name, before, edit(before))
+  }
 }
 
-function edited(name: string, edit: SettingsEdit, before = DEFAULT_SETTINGS): HostSettings {
-  const settings = { ...before, ...edit(before) }
-  checkHost(name, settings)
-  return settings
+function checkUnprotected(name: string, settings: HostSettings | undefined): void {
+  if (settings?.isProtected)
+    throw unmet(
+      `vhost ${name} is protected from deletion. To end that, send DELETE /api/vhosts/${encodeURIComponent(name)}/deletion/protection to the management API`,
+    )
 }

@@ -2,6 +2,7 @@ import type { AccountAdmin } from '../../auth/account-admin.ts'
 import type { HostAccounts } from '../../auth/host-accounts.ts'
 import type { Connection, Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
+import type { ProcessUsage } from '../../base/process-usage.ts'
 import type { LeaderHistory } from '../../broker/audit/leader-history.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
@@ -14,6 +15,7 @@ export interface Management {
   /** Undefined without `authenticationEnabled`. */
   readonly accounts: AccountAdmin | undefined
   readonly hostAccounts: HostAccounts
+  readonly usage: ProcessUsage
   readonly leaders: LeaderHistory
   /** With it, the dashboard proves the addresses of its users. */
   readonly originKey: string | undefined

@@ -75,6 +75,7 @@ async function exportTo(
     metricGrpcExporterIntervalInMills: INTERVAL_MS,
     metricGrpcExporterTimeOutInMills: TIMEOUT_MS,
     metricLoggingExporterIntervalInMills: INTERVAL_MS,
+    metricsForRabbitmq: false,
     ...{ metricsInDelta: false, metricsLabel: '', metricsPromExporterHost: '', metricsPromExporterPort: 0 },
   }
   const host = { clock, log: { debug: write, info: write, warn: write, error: write } }

@@ -14,6 +14,10 @@ export type HostSettings = {
   readonly defaultQueueType: (typeof QUEUE_TYPES)[number]
   /** `max-connections` and `max-queues`. Negative or absent: no limit. */
   readonly limits: Readonly<Record<string, number>>
+  /** Whether it cannot be deleted. Both flags need `QUEUE_RULES`, and are stored only if they are true. */
+  readonly isProtected?: boolean
+  /** Has no effect. Tools that have set it expect to read it. */
+  readonly isTraced?: boolean
 }
 
 /** A virtual host. Its queues, exchanges, bindings and policies stay with its group. */
@@ -40,6 +44,8 @@ export const HOSTS: Kind<HostEntry> = {
         tags: settings.texts('tags'),
         defaultQueueType: settings.word('defaultQueueType', QUEUE_TYPES),
         limits: Object.fromEntries(settings.table('limits', readInteger)),
+        ...(settings.flag('isProtected', false) && { isProtected: true }),
+        ...(settings.flag('isTraced', false) && { isTraced: true }),
       },
       carried: fields.optionalText('carried'),
     }

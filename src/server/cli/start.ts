@@ -291,6 +291,7 @@ function servingOf(
       return servers.system.connectionMemory
     },
     labels: Object.fromEntries(pairsOf(config.values.metricsLabel)),
+    rabbitmqVersion: config.values.metricsForRabbitmq ? () => config.shown().amqpVersion ?? '' : undefined,
     dashboard,
   }
 }

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { openFilesLimit } from '../../base/host/real/real-usage.ts'
 
 /**
  * Files that no pool may use: those of Node.js, the key index, journals, timers, and connections for HTTP and
@@ -25,17 +25,6 @@ interface FileShares {
   readonly storeFiles: number
   readonly connections: number
   readonly httpConnections: number
-}
-
-/** Limit of open files of this process. Infinite if the system does not report it. */
-function openFilesLimit(): number {
-  try {
-    const [, text] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
-    return text === undefined ? Number.POSITIVE_INFINITY : Number(text)
-  } catch {
-    // not Linux: only the settings apply
-    return Number.POSITIVE_INFINITY
-  }
 }
 
 /** Divides the limit of open files, so that all pools together stay below it. */

@@ -1,3 +1,4 @@
+import { realUsage } from '../../base/host/real/real-usage.ts'
 import type { ServerTls } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
@@ -52,6 +53,7 @@ function managementOf(
     },
     accounts: auth.accounts,
     hostAccounts: auth.hostAccounts,
+    usage: realUsage,
     leaders: histories.leaders,
     originKey: auth.originKey,
     showsSetting: (name) => config.isShown(name),

@@ -8,6 +8,7 @@ import { installRabbitmq, installRabbitmq3, RABBITMQ_3_VERSION } from '#ternmq/t
 import { TestCli } from '#ternmq/test/harness/test-cli.ts'
 import { withBroker } from '../runner/brokers.mjs'
 import { importKeepsMeaning } from './meaning.mjs'
+import { monitoring } from './monitoring.mjs'
 
 const DEFINITIONS = readFileSync(new URL('../../fixtures/definitions.json', import.meta.url))
 
@@ -15,13 +16,17 @@ const DEFINITIONS = readFileSync(new URL('../../fixtures/definitions.json', impo
 const OWN_FIELDS =
   /^(node|cluster_state|protocols|product_\w+|\w+_version|password_hash|messages\w*|message_(bytes\w*|stats)|consumers|\w*policy\w*)$/
 
+/** Each product has its own entries in these. */
+const OWN_LISTS = /definitions|feature|global-parameters|extensions|federation/
+
 /** They run in this order on the same brokers. */
 const checks = {
+  monitoring: (tested, reference) => monitoring(reference, tested),
   responses,
   take,
   'import-4': (tested, reference) => importKeepsMeaning(tested, reference, 4),
   'import-3': (tested, _, dir) =>
-    withBroker({ kind: 'rabbitmq', dir, hasQuickStatistics: true, version: RABBITMQ_3_VERSION }, (source) =>
+    withBroker({ kind: 'rabbitmq', dir, setup: 'monitored', version: RABBITMQ_3_VERSION }, (source) =>
       importKeepsMeaning(tested, withClient(source), 3),
     ),
 }
@@ -32,8 +37,8 @@ export const managementSuite = {
   isTernmqOnly: true,
   names: () => Object.keys(checks),
   run: ({ dir, kind, checks: wanted, report }) =>
-    withBroker({ kind: 'rabbitmq', dir, hasQuickStatistics: true }, (reference) =>
-      withBroker({ kind, dir }, async (tested) => {
+    withBroker({ kind: 'rabbitmq', dir, setup: 'monitored' }, (reference) =>
+      withBroker({ kind, dir, setup: 'monitored' }, async (tested) => {
         const sides = [tested, reference].map(withClient)
         for (const [name, check] of Object.entries(checks))
           if (wanted.length === 0 || wanted.includes(name))
@@ -52,7 +57,7 @@ async function responses(tested, reference) {
     const [own, other] = await Promise.all([tested, reference].map(({ api }) => api.send(line)))
     if (own.status !== ternmq || other.status !== rabbitmq)
       wrong.push(`${line}: ${own.status}/${other.status}`)
-    else if (ternmq < 400 && !line.includes('definitions')) wrong.push(...differences(own, other, line))
+    else if (ternmq < 400 && !OWN_LISTS.test(line)) wrong.push(...differences(own, other, line))
   }
   assert.deepEqual(wrong, [])
 }

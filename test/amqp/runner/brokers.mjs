@@ -16,6 +16,7 @@ const CA = join(certificates, 'ca.pem')
 /** Settings with the same effect on both brokers. */
 const SETUPS = {
   plain: {},
+  monitored: { ternmq: { metricsForRabbitmq: true } },
   users: {
     login: `${credentials.accessKey}:${credentials.secretKey}`,
     ternmq: {
@@ -50,17 +51,21 @@ const SETUPS = {
  *     killAndStart()              kill -9, and a start with the same ports and data
  *     traits                      its values in differences.mjs
  *     env                         environment variables for the test programs
- * @param options `kind`, `dir`, `setup`, for RabbitMQ `version` and `hasQuickStatistics`, and for TernMQ `shape`. With `raft`, the addresses are those of a follower
+ * @param options `kind`, `dir`, `setup`, for RabbitMQ `version`, and for TernMQ `shape`. With `raft`, the addresses are those of a follower
  */
 export async function withBroker({ kind, setup = 'plain', ...options }, use) {
   const ending = new Ending()
   try {
     const { login = 'guest:guest', [kind]: settings } = SETUPS[setup]
-    const { port, tlsPort, managementPort, server } = await starts[kind](ending, { ...options, settings })
+    const { port, tlsPort, managementPort, metricsPort, server } = await starts[kind](ending, {
+      ...options,
+      settings,
+      setup,
+    })
     const [url, tlsUrl] = [`amqp://${login}@127.0.0.1:${port}`, `amqps://${login}@localhost:${tlsPort}`]
     const traits = traitsOf(kind)
     await use({
-      ...{ port, managementPort, url, tlsUrl, traits, api: apiAt(managementPort, login) },
+      ...{ port, managementPort, metricsPort, url, tlsUrl, traits, api: apiAt(managementPort, login) },
       killAndStart: () => server.kill().then(() => server.start()),
       env: { BROKER_URL: url, AMQP_TLS_URL: tlsUrl, AMQP_CA: CA, BROKER_TRAITS: JSON.stringify(traits) },
     })
@@ -72,17 +77,29 @@ export async function withBroker({ kind, setup = 'plain', ...options }, use) {
 async function startTernmq(t, options) {
   const listeners = ({ broker, http }) => ({ amqpListenPort: broker, amqpManagementPort: http })
   const { ports, server } = await startServer(t, options, listeners)
-  return { port: ports.broker, tlsPort: ports.broker, managementPort: ports.http, server }
+  return {
+    port: ports.broker,
+    tlsPort: ports.broker,
+    managementPort: ports.http,
+    metricsPort: server.ports.http,
+    server,
+  }
 }
 
-async function startRabbitmq(t, { dir, hasQuickStatistics, settings, version }) {
+async function startRabbitmq(t, { dir, settings, setup, version }) {
+  const isMonitored = setup === 'monitored'
   const server = await Rabbitmq.start(t, {
     version,
     dir: join(dir, `rabbitmq${version ?? ''}`),
-    plugins: ['management', 'consistent_hash_exchange', 'auth_mechanism_ssl'],
+    plugins: [
+      'management',
+      'consistent_hash_exchange',
+      'auth_mechanism_ssl',
+      ...(isMonitored ? ['prometheus'] : []),
+    ],
     tls: { cert: tlsServer.tlsServerCertPath, key: tlsServer.tlsServerKeyPath },
     // by default, RabbitMQ looks for late acknowledgements once a minute, and has statistics after 5 s
-    advanced: { channel_tick_interval: 500, ...(hasQuickStatistics && QUICK_STATISTICS) },
+    advanced: { channel_tick_interval: 500, ...(isMonitored && QUICK_STATISTICS) },
     settings,
   })
   return { ...server, server }

@@ -1,6 +1,9 @@
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { isOutOfFiles } from '../../errors.ts'
 import type { ProcessUsage } from '../../process-usage.ts'
 import { LoopWatch } from './loop-watch.ts'
+
+const OPEN_FILES = '/proc/self/fd'
 
 let loopWatch: LoopWatch | undefined
 
@@ -11,17 +14,39 @@ export const realUsage: ProcessUsage = {
     const { system, user } = process.cpuUsage()
     return (system + user) / 1_000_000
   },
-  residentBytes() {
-    try {
-      return process.memoryUsage.rss()
-    } catch (error) {
-      // Linux has this figure in a file
-      if (isOutOfFiles(error)) return undefined
-      throw error
-    }
+  residentBytes: () => unlessOutOfFiles(process.memoryUsage.rss),
+  files() {
+    const countMax = openFilesLimit()
+    if (!Number.isFinite(countMax)) return undefined
+    // since Linux 6.2, the size is the count
+    return unlessOutOfFiles(() => ({
+      count: statSync(OPEN_FILES).size || readdirSync(OPEN_FILES).length,
+      countMax,
+    }))
   },
   loop() {
     loopWatch ??= new LoopWatch()
     return loopWatch.read()
   },
+}
+
+/** Linux has these figures in files. */
+function unlessOutOfFiles<Figure>(read: () => Figure): Figure | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if (isOutOfFiles(error)) return undefined
+    throw error
+  }
+}
+
+/** Limit of open files of this process. Infinite if the system does not report it. */
+export function openFilesLimit(): number {
+  try {
+    const [, text] = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) ?? []
+    return text === undefined ? Number.POSITIVE_INFINITY : Number(text)
+  } catch {
+    // not Linux: only the settings apply
+    return Number.POSITIVE_INFINITY
+  }
 }

@@ -2,7 +2,19 @@ import { type HostSettings, QUEUE_TYPES } from '../model/definitions.ts'
 import { unmet } from '../model/host-error.ts'
 import { checkName, storedText } from './value-checks.ts'
 
-export function checkHost(name: string, settings: HostSettings): void {
+/** @throws MqError invalidParameter */
+export function changedHost(
+  name: string,
+  before: HostSettings,
+  changes: Partial<HostSettings>,
+): HostSettings {
+  const { isProtected, isTraced, ...others } = { ...before, ...changes }
+  const settings = { ...others, ...(isProtected && { isProtected }), ...(isTraced && { isTraced }) }
+  checkHost(name, settings)
+  return settings
+}
+
+function checkHost(name: string, settings: HostSettings): void {
   if (name === '') throw unmet('the vhost name is empty')
   checkName('the vhost name', name)
   storedText({ ...settings })

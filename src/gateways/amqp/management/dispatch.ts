@@ -75,6 +75,7 @@ async function run(call: Call, { isChange, route }: Match): Promise<HttpResponse
   const group = !route.isShared && call.names.has('vhost') && hostDirectory.elsewhere(call.name('vhost'))
   if (group && call.hostName) return forward(call, group)
   const response = await route.handle(call)
+  call.logUnused()
   if (isChange && !route.returnsMessages) await queues.stored(true)
   return response
 }

@@ -3,6 +3,7 @@ import type { Connection } from '../../../base/host.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
 import { HttpConnection, type HttpService } from '../../../transport/http-connection.ts'
 import type { Gateway, GatewayContext } from '../../contract/gateway.ts'
+import type { IgnoredLog } from '../../contract/ignored.ts'
 import type { Management } from '../../contract/management.ts'
 import { dispatch } from './dispatch.ts'
 
@@ -10,9 +11,9 @@ import { dispatch } from './dispatch.ts'
 export class ManagementGateway implements Gateway {
   readonly #server: ConnectionServer<HttpConnection>
 
-  constructor(context: GatewayContext, server: Management) {
+  constructor(context: GatewayContext, server: Management, ignored: IgnoredLog) {
     const { broker, budget, turn } = context
-    const parts = { ...context, server, accounts: server.hostAccounts }
+    const parts = { ...context, server, ignored, accounts: server.hostAccounts }
     const service: HttpService = {
       parserOf: httpParser,
       respond: (request, connection) => dispatch(parts, request, connection),

@@ -4,6 +4,7 @@ import { bindingRoutes } from './routes/bindings.ts'
 import { connectionRoutes } from './routes/connections.ts'
 import { definitionRoutes } from './routes/definitions.ts'
 import { exchangeRoutes } from './routes/exchanges.ts'
+import { featureRoutes } from './routes/features.ts'
 import { healthRoutes } from './routes/health.ts'
 import { messageRoutes } from './routes/messages.ts'
 import { overviewRoutes } from './routes/overview.ts'
@@ -20,6 +21,7 @@ import { vhostRoutes } from './routes/vhosts.ts'
 const ROUTES: readonly Route[] = [
   overviewRoutes,
   healthRoutes,
+  featureRoutes,
   definitionRoutes,
   vhostRoutes,
   userRoutes,

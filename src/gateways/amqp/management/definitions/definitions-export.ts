@@ -49,7 +49,7 @@ export function allDefinitions(
   }
 }
 
-function* parametersOf({ operatorPolicies, settings: { limits } }: VirtualHost): Iterable<Table> {
+export function* parametersOf({ operatorPolicies, settings: { limits } }: VirtualHost): Iterable<Table> {
   if (Object.keys(limits).length > 0) yield { component: 'vhost-limits', name: 'limits', value: limits }
   for (const policy of operatorPolicies.all())
     yield { component: 'operator_policy', name: policy.name, value: policyJson(policy) }

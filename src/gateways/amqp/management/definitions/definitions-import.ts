@@ -3,18 +3,19 @@ import { USERS_PER_COMMIT } from '../../../../auth/user-directory.ts'
 import { type ErrorKind, MqError, messageOf } from '../../../../base/errors.ts'
 import type { MemoryKind } from '../../../../base/heap-budget.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { firstFew } from '../../../../base/written/first-few.ts'
 import type { WrittenFile } from '../../../../base/written/text.ts'
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
 import type { Table } from '../../../../broker/exchanges/model/table.ts'
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
-import { JsonFields } from '../../../../protocol/json/json-fields.ts'
+import type { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import {
   type DefinitionProblem,
   type DefinitionsReport,
   itemTitle,
   LISTED_PROBLEMS_MAX,
 } from '../../../../protocol/model/definitions-report.ts'
-import { readJson } from '../items/json-input.ts'
+import { readJson, WatchedFields } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
 import { Rabbitmq3Policies } from './rabbitmq-3.ts'
@@ -39,9 +40,13 @@ const ITEM_FAULTS: readonly ErrorKind[] = [
 ]
 
 /** The entries of a file, by the name of their list, and the version of RabbitMQ that it names. */
-export type Definitions = ReadonlyMap<string, readonly Table[]> & { readonly version?: string | undefined }
+export type Definitions = ReadonlyMap<string, readonly Table[]> & {
+  readonly version?: string | undefined
+  /** Whether it has the settings of its one virtual host, which RabbitMQ does not import either. */
+  readonly hasMetadata?: boolean
+}
 
-type Entry = readonly [Section, JsonFields]
+type Entry = readonly [Section, WatchedFields]
 
 type Lists = Record<string, object[]>
 
@@ -74,7 +79,10 @@ export function readDefinitions(file: WrittenFile): Definitions {
       `${file.path} has no section of RabbitMQ's definitions, such as queues or users`,
     )
   const version = whole.rabbit_version ?? whole.rabbitmq_version
-  return Object.assign(lists, { version: typeof version === 'string' ? version : undefined })
+  return Object.assign(lists, {
+    version: typeof version === 'string' ? version : undefined,
+    hasMetadata: 'metadata' in whole,
+  })
 }
 
 export function hasUsers(file: Definitions): boolean {
@@ -100,8 +108,8 @@ export class DefinitionsImport {
   readonly #slices: WorkSlices
   #version: string | undefined
 
-  constructor({ accounts, broker, cluster }: Target, importer: Importer) {
-    this.#target = { accounts, broker, cluster }
+  constructor({ accounts, broker, cluster, ignored }: Target, importer: Importer) {
+    this.#target = { accounts, broker, cluster, ignored }
     this.#importer = importer
     this.#users = new UserEditor(this.#target, importer.by)
     this.#slices = new WorkSlices(broker.host.clock, 256 * STEPS_PER_READING)
@@ -114,6 +122,8 @@ export class DefinitionsImport {
    */
   async run(given: readonly Definitions[]): Promise<DefinitionsReport> {
     this.#version = given.find(({ version }) => version)?.version
+    if (given.some(({ hasMetadata }) => hasMetadata))
+      this.#target.ignored.note('the metadata in the definitions of one vhost')
     const policies = new Rabbitmq3Policies(given, this.#version, (item, reason) =>
       this.#note('policies', { item, reason, isFailure: false }),
     )
@@ -177,13 +187,13 @@ export class DefinitionsImport {
 
   /** 0 for an item of another group, and for one that `take` will report. @param named the file's virtual hosts */
   #newBytesOf(section: Section, fields: JsonFields, named: ReadonlySet<unknown>): number {
-    const { accounts, broker, cluster } = this.#target
+    const { broker } = this.#target
     const vhost = this.#importer.vhost ?? fields.whole.vhost
     const host = typeof vhost === 'string' ? broker.hosts.find(vhost) : undefined
     const isCreated = typeof vhost === 'string' && named.has(vhost) && !broker.hostDirectory.has(vhost)
     if (section.isGlobal ? this.#importer.vhost !== undefined : !(host || isCreated)) return 0
     try {
-      return section.newBytesOf?.({ accounts, broker, cluster, fields, host }) ?? 0
+      return section.newBytesOf?.({ ...this.#target, fields, host }) ?? 0
     } catch (error) {
       if (isItemFault(error)) return 0
       throw error
@@ -265,7 +275,7 @@ export class DefinitionsImport {
     }
   }
 
-  #take(section: Section, fields: JsonFields): Promise<void> | undefined {
+  #take(section: Section, fields: WatchedFields): Promise<void> | undefined {
     if (this.#setAside(section, fields)) return undefined
     const { actor, group, vhost } = this.#importer
     const { taken } = this.#report
@@ -277,6 +287,8 @@ export class DefinitionsImport {
     }
     const count = (): void => {
       taken[section.name] = (taken[section.name] ?? 0) + 1
+      const unasked = fields.unasked()
+      if (unasked.length > 0) note(`no effect: ${firstFew(unasked).join(', ')}`)
     }
     const leave = (error: unknown): void => {
       if (!isItemFault(error)) throw error
@@ -338,7 +350,7 @@ function* entriesOf(files: readonly Definitions[], sections: readonly Section[])
   for (const section of sections)
     for (const file of files)
       for (const [index, item] of (file.get(section.name) ?? []).entries())
-        yield [section, new JsonFields(item as FastJsonObject, `${section.name}[${index}]`)]
+        yield [section, new WatchedFields(item as FastJsonObject, `${section.name}[${index}]`)]
 }
 
 function isItemFault(error: unknown): error is MqError {

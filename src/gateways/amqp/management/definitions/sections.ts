@@ -19,9 +19,17 @@ import { storedText } from '../../../../broker/exchanges/rules/value-checks.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
 import { queueBytesOf } from '../../../../broker/queues/model/queue-state.ts'
 import { type JsonFields, readInteger } from '../../../../protocol/json/json-fields.ts'
-import { objectAt, tableAt, tagsOf } from '../items/json-input.ts'
+import { objectAt, tableAt, tagsOf, unwatchedAt } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
-import { readBinding, readExchange, readHost, readPolicy, readQueue } from '../items/topology-json.ts'
+import {
+  OMITTED_HOST_SETTINGS,
+  readBinding,
+  readExchange,
+  readHost,
+  readPolicy,
+  readQueue,
+  storable,
+} from '../items/topology-json.ts'
 import type { UserEditor } from '../items/user-editor.ts'
 import { readCredential } from '../items/user-json.ts'
 import { isBefore } from './rabbitmq-3.ts'
@@ -115,8 +123,10 @@ export const SECTIONS: readonly Section[] = [
     kind: 'global parameter',
     isIgnored: true,
     isGlobal: true,
-    take({ fields }) {
-      if (!CLUSTER_PARAMETERS.includes(fields.text('name'))) throw unsupported('global parameters')
+    take({ fields, ignored }) {
+      const name = fields.text('name')
+      if (!CLUSTER_PARAMETERS.includes(name)) throw unsupported('global parameters')
+      ignored.note(`the global parameter ${name} in definitions`)
     },
   },
   {
@@ -149,17 +159,11 @@ function takeHost({ broker, fields, group, warn }: Item): unknown {
   const limits = limitsAt(fields, 'limits')
   const name = fields.text('name')
   const settings = {
-    ...readHost(fields),
+    ...OMITTED_HOST_SETTINGS,
+    ...storable(broker, readHost(fields), (what) => warn(`no effect: ${what}`)),
     ...(Object.keys(limits).length > 0 && { limits }),
   }
-  const result = broker.hostDirectory.put(
-    name,
-    () => settings,
-    broker.hostDirectory.has(name) ? undefined : group,
-  )
-  for (const key of ['protected_from_deletion', 'tracing'])
-    if ((fields.raw(key) ?? objectAt(fields, 'metadata').raw(key)) === true) warn(`no effect: ${key}`)
-  return result
+  return broker.hostDirectory.put(name, () => settings, broker.hostDirectory.has(name) ? undefined : group)
 }
 
 function takeUser({ accounts, fields, leftUsers, users, warn }: Item): void {
@@ -224,9 +228,10 @@ function takePolicy(
 function takeExchange(item: Item): void {
   const { fields, host } = item
   const [{ exchanges }, name] = [host(), fields.text('name')]
+  const exchange = readExchange(name, fields, true)
   // RabbitMQ exports its own exchanges for logs and events. A binding to a missing one is still reported
   if (name.startsWith('amq.rabbitmq.')) return
-  if (!isBuiltIn(name) || !exchanges.find(name)) exchanges.declare(readExchange(name, fields, true))
+  if (!isBuiltIn(name) || !exchanges.find(name)) exchanges.declare(exchange)
   warnOfTies(item, 'exchange', name)
 }
 
@@ -322,7 +327,7 @@ export function isBuiltIn(name: string): boolean {
 
 function limitsAt(fields: JsonFields, name: string): Record<string, number> {
   return Object.fromEntries(
-    Object.entries(objectAt(fields, name).whole).map(([key, value]) => [key, readInteger(value, key)]),
+    Object.entries(unwatchedAt(fields, name).whole).map(([key, value]) => [key, readInteger(value, key)]),
   )
 }
 

@@ -20,7 +20,7 @@ const VALUES_MAX = 2_000_000
  * Reads a JSON object in any encoding that editors and shells write.
  * @throws MqError with the position, but without the text, which can have passwords
  */
-export function readJson(file: WrittenFile): JsonFields {
+export function readJson(file: WrittenFile): WatchedFields {
   const text = writtenText(file)
   const fault = (problem: string, at = -1): MqError =>
     new MqError(file.kind, `${file.path}${at >= 0 ? `:${new Places(text).of(at)}` : ''}: ${problem}`)
@@ -32,15 +32,48 @@ export function readJson(file: WrittenFile): JsonFields {
   if (limit) throw fault(`JSON may have ${limit}`)
   if (!/^\s*\{/.test(text)) throw fault('a JSON object must begin with {', text.search(/\S/))
   try {
-    return new JsonFields(JSON.parse(text), file.path)
+    return new WatchedFields(JSON.parse(text), file.path)
   } catch (error) {
     const at = Number(/position (\d+)/.exec(messageOf(error))?.[1])
     throw fault('invalid JSON. Look for a comment, a comma before a bracket, or a missing end', at)
   }
 }
 
-/** Erlang writes some tables as lists of pairs, and so an empty one as `[]`. */
+/** Knows which of its fields no code has asked for. These have no effect. */
+export class WatchedFields extends JsonFields {
+  /** With the objects that `objectAt` has returned. */
+  readonly #asked = new Map<string, WatchedFields | undefined>()
+
+  override raw(name: string): FastJson {
+    this.#asked.set(name, this.#asked.get(name))
+    return super.raw(name)
+  }
+
+  watch(name: string, { whole }: JsonFields): WatchedFields {
+    const inner = this.#asked.get(name) ?? new WatchedFields(whole, name)
+    this.#asked.set(name, inner)
+    return inner
+  }
+
+  /** Without empty values, and without `name` and `vhost`, which clients repeat from the path. */
+  unasked(): string[] {
+    return Object.entries(this.whole).flatMap(([name, value]) => {
+      if (this.#asked.has(name))
+        return (this.#asked.get(name)?.unasked() ?? []).map((each) => `${name}.${each}`)
+      const isEmpty = value instanceof Object ? Object.keys(value).length === 0 : !value
+      return isEmpty || name === 'name' || name === 'vhost' ? [] : name.slice(0, 100)
+    })
+  }
+}
+
+/** For an object whose fields are read one by one. */
 export function objectAt(fields: JsonFields, name: string): JsonFields {
+  const inner = unwatchedAt(fields, name)
+  return fields instanceof WatchedFields ? fields.watch(name, inner) : inner
+}
+
+/** Erlang writes some tables as lists of pairs, and so an empty one as `[]`. */
+export function unwatchedAt(fields: JsonFields, name: string): JsonFields {
   const value: FastJson = fields.raw(name) ?? {}
   const isPairs =
     Array.isArray(value) && value.every((pair) => Array.isArray(pair) && typeof pair[0] === 'string')
@@ -49,7 +82,7 @@ export function objectAt(fields: JsonFields, name: string): JsonFields {
 
 export function tableAt(fields: JsonFields, name: string): Table {
   // all of it comes from `JSON.parse`
-  return objectAt(fields, name).whole as Table
+  return unwatchedAt(fields, name).whole as Table
 }
 
 /** Before RabbitMQ 3.9, tags were one text with commas. */

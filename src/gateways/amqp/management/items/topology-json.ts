@@ -1,4 +1,6 @@
 // RabbitMQ's JSON for virtual hosts and their content. The API and definitions have the same fields.
+import { QUEUE_RULES } from '../../../../base/release.ts'
+import type { Broker } from '../../../../broker/broker.ts'
 import {
   type Binding,
   type ExchangeDefinition,
@@ -15,23 +17,51 @@ import { objectAt, tableAt, tagsOf } from './json-input.ts'
 /** Some releases of RabbitMQ write the text `undefined` for a missing queue type. */
 const NO_TYPE: readonly unknown[] = [undefined, '', 'undefined']
 
+/** As in RabbitMQ, they replace the settings of an existing host if they are omitted. Its flags and limits stay. */
+export const OMITTED_HOST_SETTINGS: Partial<HostSettings> = {
+  description: '',
+  tags: [],
+  defaultQueueType: 'classic',
+}
+
+/** RabbitMQ 3.11.0 had the second name. */
+const TYPE_FIELDS = ['default_queue_type', 'defaultqueuetype']
+
 export function readHost(fields: JsonFields): Partial<HostSettings> {
+  const [type] = TYPE_FIELDS.filter((name) => !NO_TYPE.includes(fields.raw(name)))
   return {
     ...(fields.has('metadata') && readHost(objectAt(fields, 'metadata'))),
     ...(fields.has('description') && { description: fields.text('description') }),
     ...(fields.has('tags') && { tags: tagsOf(fields) }),
-    ...(!NO_TYPE.includes(fields.raw('default_queue_type')) && {
-      defaultQueueType: fields.word('default_queue_type', QUEUE_TYPES),
-    }),
+    ...(type && { defaultQueueType: fields.word(type, QUEUE_TYPES) }),
+    ...(fields.has('tracing') && { isTraced: fields.flag('tracing') }),
+    ...(fields.has('protected_from_deletion') && { isProtected: fields.flag('protected_from_deletion') }),
   }
+}
+
+/** Leaves out the flags that the broker cannot store yet, so that the rest of a request works during an upgrade. */
+export function storable(
+  { store }: Broker,
+  settings: Partial<HostSettings>,
+  warn: (what: string) => void,
+): Partial<HostSettings> {
+  const { isProtected, isTraced, ...others } = settings
+  if (isTraced) warn('tracing')
+  if (store.features.allows(QUEUE_RULES)) return settings
+  if (isProtected) warn('protected_from_deletion before ternmq cluster upgrade')
+  return others
 }
 
 export function hostJson({
   name,
-  settings: { defaultQueueType, description, tags },
+  settings: { defaultQueueType, description, isProtected, tags },
 }: Pick<VirtualHost, 'name' | 'settings'>): Table {
   const metadata = { description, tags, default_queue_type: defaultQueueType }
-  return { name, ...metadata, metadata }
+  return {
+    name,
+    ...metadata,
+    metadata: { ...metadata, ...(isProtected && { protected_from_deletion: true }) },
+  }
 }
 
 /** @param isDurable the default. As in RabbitMQ, it is true in definitions, and false for a PUT */

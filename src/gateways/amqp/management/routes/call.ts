@@ -10,7 +10,7 @@ import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { HttpConnection } from '../../../../transport/http-connection.ts'
 import type { Management } from '../../../contract/management.ts'
-import { readJson } from '../items/json-input.ts'
+import { readJson, type WatchedFields } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
 import { ApiError, found } from './responses.ts'
@@ -39,6 +39,10 @@ const AUDITED_FIELDS = [
   'ackmode',
 ]
 
+/** The parameters that have an effect, and those that ask for what each response has anyway. */
+const QUERY_NAMES =
+  /^(page|page_size|pagination|name|use_regex|sort|sort_reverse|columns|if-empty|if-unused|report|disable_stats|enable_queue_totals)$/
+
 export interface ApiParts extends Target {
   readonly access: AccessControl
   readonly server: Management
@@ -50,6 +54,7 @@ interface Given {
   readonly connection: HttpConnection
   readonly names: ReadonlyMap<string, string>
   readonly query: URLSearchParams
+  readonly route: { readonly name: string }
 }
 
 export function nodeOf(group: string): string {
@@ -69,6 +74,8 @@ export class Call implements Actor {
   body: Buffer = Buffer.alloc(0)
   /** For the audit log. */
   details = ''
+  readonly #routeName: string
+  #fields: WatchedFields | undefined
 
   constructor(parts: ApiParts, given: Given) {
     this.parts = parts
@@ -78,6 +85,7 @@ export class Call implements Actor {
     this.connection = given.connection
     this.names = given.names
     this.query = given.query
+    this.#routeName = given.route.name
     this.users = new UserEditor(parts, given.login.name)
   }
 
@@ -157,8 +165,24 @@ export class Call implements Actor {
   fields(): JsonFields {
     if (this.body.length === 0) return new JsonFields({}, 'body')
     const fields = readJson({ path: 'body', content: this.body, kind: 'invalidParameter' })
-    const shown = AUDITED_FIELDS.filter((name) => fields.has(name))
-    this.details = shown.map((name) => `${name}=${JSON.stringify(fields.raw(name)).slice(0, 200)}`).join(' ')
+    const shown = AUDITED_FIELDS.filter((name) => name in fields.whole)
+    this.details = shown
+      .map((name) => `${name}=${JSON.stringify(fields.whole[name]).slice(0, 200)}`)
+      .join(' ')
+    this.#fields = fields
     return fields
+  }
+
+  /** @param what such as `the field node` */
+  ignore(what: string): void {
+    this.parts.ignored.note(`${what} of ${this.#routeName}`, { user: this.login.name })
+  }
+
+  /** Called after a success. */
+  logUnused(): void {
+    for (const name of this.#fields?.unasked() ?? []) this.ignore(`the field ${name}`)
+    for (const [name, value] of this.query)
+      if (value !== 'false' && !QUERY_NAMES.test(name))
+        this.parts.ignored.note(`the parameter ${name} of the management API`)
   }
 }

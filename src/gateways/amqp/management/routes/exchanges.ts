@@ -9,10 +9,14 @@ import { type Route, route } from './route.ts'
 
 export const exchangeRoutes: readonly Route[] = [
   route('GET exchanges/:vhost?', 'management', (call) =>
-    listInHosts(call, ({ exchanges }) => exchanges.all(), rowOf),
+    listInHosts(
+      call,
+      ({ exchanges }) => exchanges.all(),
+      (host, exchange) => rowOf(call, host, exchange),
+    ),
   ),
   route('GET exchanges/:vhost/:exchange', 'management', (call) =>
-    one(call, rowOf(call.host, exchangeOf(call))),
+    one(call, rowOf(call, call.host, exchangeOf(call))),
   ),
   route('PUT exchanges/:vhost/:exchange', 'management', (call) => {
     const exchange = readExchange(call.exchangeName(), call.fields())
@@ -31,7 +35,13 @@ export function exchangeOf(call: Call): ExchangeDefinition {
   return found(call.host.exchanges.find(call.exchangeName()))
 }
 
-function rowOf({ exchanges, name }: VirtualHost, exchange: ExchangeDefinition): Table {
+function rowOf({ broker }: Call, { exchanges, name }: VirtualHost, exchange: ExchangeDefinition): Table {
   const { policy } = exchanges.policiesOf(exchange)
-  return { vhost: name, ...exchangeJson(exchange), ...(policy !== undefined && { policy }) }
+  const counts = broker.hosts.traffic.of(exchange)
+  return {
+    vhost: name,
+    ...exchangeJson(exchange),
+    ...(policy !== undefined && { policy }),
+    ...(counts && { message_stats: { publish_in: counts.received, publish_out: counts.routed } }),
+  }
 }

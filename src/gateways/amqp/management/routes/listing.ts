@@ -3,6 +3,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { HttpResponse } from '../../../../base/http-server.ts'
 import { NamePattern } from '../../../../base/name-pattern.ts'
+import { WorkSlices } from '../../../../base/work-slices.ts'
 import { integerOf } from '../../../../base/written/values.ts'
 import { type PageQuery, pageOf } from '../../../../broker/exchanges/listing.ts'
 import type { Binding } from '../../../../broker/exchanges/model/definitions.ts'
@@ -20,6 +21,8 @@ interface Entry {
   readonly vhost: string
   readonly name: string
   row(): Table
+  /** Further fields that need the disk. A list cannot be sorted by them. */
+  read?: (() => Promise<Table> | undefined) | undefined
 }
 
 export function one(call: Call, row: Table): HttpResponse {
@@ -41,6 +44,7 @@ export function listInHosts<Item extends { readonly name: string } | Binding>(
   call: Call,
   itemsOf: (host: VirtualHost) => Iterable<Item>,
   rowOf: (host: VirtualHost, item: Item) => Table,
+  read?: (host: VirtualHost, item: Item) => Promise<Table> | undefined,
 ): Promise<HttpResponse> {
   function* entries(): Iterable<Entry> {
     for (const host of call.hosts)
@@ -49,6 +53,7 @@ export function listInHosts<Item extends { readonly name: string } | Binding>(
           vhost: host.name,
           name: nameOf(item),
           row: () => rowOf(host, item),
+          read: read && (() => read(host, item)),
         }
   }
   return merged(call, entries())
@@ -78,11 +83,21 @@ function nameOf(item: { readonly name: string } | Binding): string {
 async function listed(call: Call, entries: Iterable<Entry>): Promise<HttpResponse> {
   const { clock } = call.broker.host
   const columns = columnsOf(call)
-  const rowsOf = (items: Entry[]): Iterable<Table> => mapped(items, ({ row }) => withColumns(row(), columns))
+  const rowsOf = async (items: Entry[]): Promise<Iterable<Table>> => {
+    const [slices, more] = [new WorkSlices(clock, 16_384), new Map<Entry, Table>()]
+    for (const entry of items) {
+      const reading = entry.read?.()
+      if (reading) more.set(entry, await reading)
+      if (slices.isDue()) await slices.pause()
+    }
+    return mapped(items, (entry) => withColumns({ ...entry.row(), ...more.get(entry) }, columns))
+  }
   const order = { keyOf: sortKeyOf(call), isReversed: call.flag('sort_reverse') }
   if (!call.query.has('page'))
     return longJson(
-      rowsOf((await pageOf(clock, entries, { ...order, skip: 0, countMax: Number.POSITIVE_INFINITY })).items),
+      await rowsOf(
+        (await pageOf(clock, entries, { ...order, skip: 0, countMax: Number.POSITIVE_INFINITY })).items,
+      ),
     )
   const page = integerOf(call.query.get('page') ?? '', { min: 1, max: 2 ** 31 })
   const size = integerOf(call.query.get('page_size') ?? '100', { min: 1, max: PAGE_SIZE_MAX })
@@ -108,7 +123,7 @@ async function listed(call: Call, entries: Iterable<Entry>): Promise<HttpRespons
   return longJson({
     filtered_count: matchCount,
     item_count: items.length,
-    items: rowsOf(items),
+    items: await rowsOf(items),
     page,
     page_count: Math.ceil(matchCount / size),
     page_size: size,

@@ -2,6 +2,7 @@ import type { HttpResponse } from '../../../../base/http-server.ts'
 import { RELEASE } from '../../../../base/release.ts'
 import { isTable, type Table } from '../../../../broker/exchanges/model/table.ts'
 import { EXCHANGE_TYPES } from '../../../../broker/exchanges/routing/exchange-types.ts'
+import { nodeFiguresOf } from '../../../../broker/reports/node-figures.ts'
 import type { Call } from './call.ts'
 import { selected } from './connections.ts'
 import { list, one } from './listing.ts'
@@ -26,6 +27,12 @@ export const overviewRoutes: readonly Route[] = [
   route('GET nodes/:node', 'monitor', (call) =>
     one(call, found(call.name('node') === call.node && nodeRow(call))),
   ),
+  route('GET nodes/:node/memory', 'monitor', (call) => {
+    found(call.name('node') === call.node)
+    return one(call, {
+      memory: { strategy: 'rss', total: { rss: call.parts.server.usage.residentBytes() ?? null } },
+    })
+  }),
 ]
 
 export function productJson({ parts }: Call): Table {
@@ -52,6 +59,7 @@ async function overview(call: Call): Promise<HttpResponse> {
     cluster_name: broker.settings.brokerClusterName,
     exchange_types: EXCHANGE_TYPES.map((name) => ({ name, enabled: true })),
     rates_mode: 'basic',
+    disable_stats: false,
     queue_totals: backlogJson(backlog),
     object_totals: {
       connections: connections.length,
@@ -79,13 +87,14 @@ function sumOf(own: Table, other: Table): Table {
   return Object.fromEntries(fields)
 }
 
-function nodeRow({ broker, node }: Call): Table {
+function nodeRow({ broker, node, parts }: Call): Table {
   return {
     name: node,
     type: 'disc',
     running: true,
     being_drained: false,
     partitions: [],
+    ...nodeFiguresOf(broker, parts.server.usage),
     mem_alarm: false,
     disk_free_alarm: broker.queues.refusal !== undefined,
   }

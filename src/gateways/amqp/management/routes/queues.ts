@@ -10,6 +10,11 @@ import { created, found, NO_CONTENT } from './responses.ts'
 import { type Route, route } from './route.ts'
 import { backlogJson, messageStats } from './statistics.ts'
 
+const HEAD_TIME = 'head_message_timestamp'
+
+/** Each of these messages can be a read from the disk. */
+const HEAD_LIMITS = { count: 1000, bytes: 16 * 1024 * 1024 }
+
 export const queueRoutes: readonly Route[] = [
   ...['GET queues/detailed', 'GET queues/:vhost?'].map((line) =>
     route(line, 'management', (call) =>
@@ -17,11 +22,13 @@ export const queueRoutes: readonly Route[] = [
         call,
         ({ queues }) => queues.all(),
         (host, queue) => rowOf(call, host, queue),
+        headReader(call),
       ),
     ),
   ),
   route('GET queues/:vhost/:queue', 'management', async (call) => {
-    const row = rowOf(call, call.host, queueOf(call))
+    const queue = queueOf(call)
+    const row = { ...rowOf(call, call.host, queue), ...(await headReader(call)?.(call.host, queue)) }
     return one(call, { ...row, consumer_details: row.consumers === 0 ? [] : await consumerRows(call) })
   }),
   route('PUT queues/:vhost/:queue', 'management', (call) => {
@@ -50,12 +57,33 @@ export function queueOf(call: Call): Queue {
   return found(call.host.queues.find(call.name('queue')))
 }
 
+/** Returns a function that reads the first ready message of a classic queue, until the limits of a request are used up. */
+function headReader(
+  call: Call,
+): ((host: VirtualHost, queue: Queue) => Promise<Table> | undefined) | undefined {
+  if (call.flag('disable_stats') || call.query.get('columns')?.includes(HEAD_TIME) === false) return undefined
+  const { hosts, queues: engine } = call.broker
+  const left = { ...HEAD_LIMITS }
+  const read = async (queue: Queue): Promise<Table> => {
+    const [{ message } = {}] = await engine.browse(queue, { skip: 0, countMax: 1, bytesMax: 1 })
+    left.bytes -= message?.bodyBytes ?? 0
+    return {
+      [HEAD_TIME]: (message && hosts.formats.of(message.format).propertiesOf(message).timestamp) ?? null,
+    }
+  }
+  return ({ queues }, queue) => {
+    const hasHead = queues.typeOf(queue) === 'classic' && !queue.isDeleted && queues.statusOf(queue).ready > 0
+    return hasHead && left.bytes > 0 && engine.isServing && left.count-- > 0 ? read(queue) : undefined
+  }
+}
+
 function rowOf({ broker, node }: Call, { name, queues }: VirtualHost, queue: Queue): Table {
   const [declared, status, applied] = [
     queues.definitionOf(queue),
     queues.statusOf(queue),
     queues.policiesOf(queue),
   ]
+  const { returnsMax } = queues.rulesOf(queue)
   return {
     vhost: name,
     ...queueJson(declared),
@@ -65,6 +93,9 @@ function rowOf({ broker, node }: Call, { name, queues }: VirtualHost, queue: Que
     policy: applied.policy ?? null,
     operator_policy: applied.operatorPolicy ?? null,
     effective_policy_definition: applied.definition,
+    ...(declared.type === 'quorum' && {
+      delivery_limit: Number.isFinite(returnsMax) ? returnsMax : 'unlimited',
+    }),
     consumers: status.consumers,
     ...backlogJson(status),
     message_bytes: status.readyBytes + status.unackedBytes,

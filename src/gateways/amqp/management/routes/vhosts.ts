@@ -4,11 +4,11 @@ import type { HttpResponse } from '../../../../base/http-server.ts'
 import type { HostSettings } from '../../../../broker/exchanges/model/definitions.ts'
 import type { Table } from '../../../../broker/exchanges/model/table.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
-import { hostJson, readHost } from '../items/topology-json.ts'
+import { hostJson, OMITTED_HOST_SETTINGS, readHost, storable } from '../items/topology-json.ts'
 import { type Call, nodeOf } from './call.ts'
 import { list, one } from './listing.ts'
 import { otherGroups, partOf } from './other-groups.ts'
-import { created, NO_CONTENT } from './responses.ts'
+import { ApiError, created, NO_CONTENT } from './responses.ts'
 import { type Route, route, shared } from './route.ts'
 import { backlogJson, backlogOf } from './statistics.ts'
 
@@ -18,15 +18,26 @@ const sharedRoutes = [
   route('PUT vhosts/:vhost', 'administrator', async (call) => {
     const { broker, login, users } = call
     const [name, fields] = [call.name('vhost'), call.fields()]
-    const isNew = await broker.hostDirectory.put(name, () => readHost(fields), fields.optionalText('broker'))
+    const group = fields.optionalText('broker')
+    const given = storable(broker, readHost(fields), (what) => call.ignore(`the field ${what}`))
+    const settings = { ...(group === undefined && OMITTED_HOST_SETTINGS), ...given }
+    const isNew = await broker.hostDirectory.put(name, () => settings, group)
     if (isNew && !login.mayEnter(name)) users.permit(login.name, fullPermission(name))
     await users.commit('live')
     return created(isNew)
   }),
   route('DELETE vhosts/:vhost', 'administrator', async ({ broker, hostName }) => {
+    if (broker.hostDirectory.settingsOf(hostName)?.isProtected)
+      throw new ApiError(412, 'precondition_failed', `vhost ${hostName} is protected from deletion`)
     await broker.hostDirectory.delete(hostName)
     return NO_CONTENT
   }),
+  ...['POST', 'DELETE'].map((method) =>
+    route(`${method} vhosts/:vhost/deletion/protection`, 'administrator', async ({ broker, hostName }) => {
+      await broker.hostDirectory.put(hostName, () => ({ isProtected: method === 'POST' }))
+      return NO_CONTENT
+    }),
+  ),
   route('GET vhost-limits/:vhost?', 'management', (call) => {
     const { hostDirectory } = call.broker
     const names = call.names.has('vhost') ? [call.hostName] : hostDirectory.names()
@@ -81,7 +92,8 @@ async function rowsOfGroup(call: Call, group: string): Promise<Table[]> {
 async function rowOf({ broker, node }: Call, host: VirtualHost): Promise<Table> {
   return {
     ...hostJson(host),
-    tracing: false,
+    tracing: host.settings.isTraced ?? false,
+    protected_from_deletion: host.settings.isProtected ?? false,
     cluster_state: { [node]: 'running' },
     ...backlogJson(await backlogOf(broker, [host])),
   }

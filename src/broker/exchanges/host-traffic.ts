@@ -1,0 +1,55 @@
+import type { QueueMessage } from '../queues/model/queue-message.ts'
+import { isDirectReplyKey } from './direct-replies.ts'
+import type { ExchangeDefinition } from './model/definitions.ts'
+import { ROUTED } from './model/outcome.ts'
+
+/** The upper ends of RabbitMQ's size classes, in bytes. */
+export const SIZE_CLASSES: readonly number[] = [1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 5e7, 1e8]
+
+/** Messages that clients have published. */
+class Publishes {
+  received = 0
+  /** Once for each queue or stream. */
+  routed = 0
+}
+
+/** What the clients of all virtual hosts have done since the broker was opened. The engine counts the rest. */
+export class HostTraffic extends Publishes {
+  /** Messages without a destination, whether they were dropped or returned. */
+  unroutable = 0
+  bodyBytes = 0
+  /** By `SIZE_CLASSES`. No message is larger than the last one. */
+  readonly sizes: number[] = SIZE_CLASSES.map(() => 0)
+  connectionsOpened = 0
+  queuesCreated = 0
+  queuesDeleted = 0
+  readonly #byExchange = new WeakMap<ExchangeDefinition, Publishes>()
+
+  /** Undefined before its first message. */
+  of(exchange: ExchangeDefinition): Readonly<Publishes> | undefined {
+    return this.#byExchange.get(exchange)
+  }
+
+  published(exchange: ExchangeDefinition | undefined, route: CountedRoute): void {
+    const { bodyBytes, exchange: name, key } = route.message
+    const routed = route.queues.length + route.streams.length
+    this.received++
+    this.routed += routed
+    if (!(route.outcome & ROUTED) && !(name === '' && isDirectReplyKey(key))) this.unroutable++
+    this.bodyBytes += bodyBytes
+    let size = 0
+    while (bodyBytes > (SIZE_CLASSES[size] ?? bodyBytes)) size++
+    this.sizes[size] = (this.sizes[size] ?? 0) + 1
+    if (!exchange) return
+    const own = this.#byExchange.get(exchange) ?? new Publishes()
+    if (own.received++ === 0) this.#byExchange.set(exchange, own)
+    own.routed += routed
+  }
+}
+
+interface CountedRoute {
+  readonly message: QueueMessage
+  readonly outcome: number
+  readonly queues: readonly unknown[]
+  readonly streams: readonly unknown[]
+}

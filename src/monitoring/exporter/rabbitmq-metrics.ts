@@ -1,0 +1,100 @@
+import { counter, gauge, type Metric, one, type Sample } from '../../base/metric.ts'
+import type { ProcessUsage } from '../../base/process-usage.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { SIZE_CLASSES } from '../../broker/exchanges/host-traffic.ts'
+import { nodeFiguresOf } from '../../broker/reports/node-figures.ts'
+import type { QueueReport } from '../../protocol/body/host-reports.ts'
+
+type Row = readonly [name: string, help: string, value: number | undefined]
+
+/**
+ * One reading of the series of RabbitMQ's Prometheus plugin that its board "RabbitMQ-Overview" uses.
+ * @param version the one that AMQP clients get
+ */
+export async function metricsOfRabbitmq(
+  broker: Broker,
+  { queues, usage, version }: { queues: QueueReport; usage: ProcessUsage; version: string },
+): Promise<Metric<undefined>[]> {
+  const [{ traffic }, { totals }] = [broker.hosts, broker.queues]
+  const [node, clients] = [nodeFiguresOf(broker, usage), await clientsOf(broker)]
+  const gauges: Row[] = [
+    ['erlang_uptime_seconds', 'Time since the start of the process', node.uptime / 1000],
+    ['process_resident_memory_bytes', 'Resident memory of the process', node.mem_used],
+    ['resident_memory_limit_bytes', 'Memory that the process may use', node.mem_limit],
+    ['disk_space_available_bytes', 'Free bytes of the disk', node.disk_free],
+    ['disk_space_available_limit_bytes', 'Free bytes below which messages are refused', node.disk_free_limit],
+    ['process_open_fds', 'Open files and sockets', node.fd_used],
+    ['process_max_fds', 'Limit of open files and sockets', node.fd_total],
+    [
+      'alarms_free_disk_space_watermark',
+      '1 while messages are refused',
+      Number(queues.refusal !== undefined),
+    ],
+    ['connections', 'Connections to virtual hosts', clients.connections],
+    ['channels', 'Channels of these connections', clients.channels],
+    ['queues', 'Queues', queues.queueCount],
+    ['queue_messages_ready', 'Messages that wait for a consumer', queues.ready],
+    ['queue_messages_unacked', 'Messages that consumers have not acknowledged', queues.unacked],
+    ['global_consumers', 'Consumers', queues.consumers],
+  ]
+  const counters: Row[] = [
+    ['connections_opened_total', 'Opened connections', clients.opened],
+    ['connections_closed_total', 'Closed connections', clients.opened - clients.connections],
+    ['queues_created_total', 'Created queues', traffic.queuesCreated],
+    ['queues_deleted_total', 'Deleted queues', traffic.queuesDeleted],
+    ['global_messages_received_total', 'Messages from publishers', traffic.received],
+    ['global_messages_routed_total', 'Those, once for each of their queues', traffic.routed],
+    ['global_messages_delivered_total', 'Deliveries from queues', totals.delivered],
+    ['global_messages_redelivered_total', 'Deliveries that may be repeats', totals.redelivered],
+    ['message_size_bytes_sum', 'Bytes of the bodies from publishers', traffic.bodyBytes],
+    ['message_size_bytes_count', 'Messages from publishers', traffic.received],
+  ]
+  const { brokerClusterName, brokerName } = broker.settings
+  const identity = {
+    rabbitmq_node: `ternmq@${brokerName}`,
+    rabbitmq_cluster: brokerClusterName,
+    rabbitmq_endpoint: 'aggregated',
+  }
+  const metricsOf = (kind: typeof gauge, rows: Row[]): Metric<undefined>[] =>
+    rows.flatMap(([name, help, value]) =>
+      value === undefined ? [] : kind(`rabbitmq_${name}`, help, [], () => one(value)),
+    )
+  const sizes = sizeSamplesOf(traffic.sizes)
+  return [
+    gauge('rabbitmq_identity_info', 'Names of the broker', Object.keys(identity), () => one(1, identity)),
+    gauge('rabbitmq_build_info', 'The setting amqpVersion', ['rabbitmq_version'], () =>
+      one(1, { rabbitmq_version: version }),
+    ),
+    ...metricsOf(gauge, gauges),
+    ...metricsOf(counter, counters),
+    counter('rabbitmq_message_size_bytes_bucket', 'Messages up to a size', ['le'], () => sizes),
+  ]
+}
+
+async function clientsOf({
+  host,
+  hosts,
+}: Broker): Promise<Record<'opened' | 'connections' | 'channels', number>> {
+  const slices = new WorkSlices(host.clock, 4096)
+  // read together, or the number of closed ones could fall
+  const [open, opened] = [[...hosts.connections()], hosts.traffic.connectionsOpened]
+  let channels = 0
+  for (const connection of open) {
+    channels += connection.facts().channelCount
+    if (slices.isDue()) await slices.pause()
+  }
+  return { opened, connections: open.length, channels }
+}
+
+/** The board asks for the bounds as Prometheus 3 stores them, such as `100.0` and `1e+06`. */
+function sizeSamplesOf(counts: readonly number[]): Sample[] {
+  const bounds = SIZE_CLASSES.map((bytes) =>
+    bytes < 1e6 ? bytes.toFixed(1) : bytes.toExponential().replace('+', '+0'),
+  )
+  let sum = 0
+  return [...bounds, '+Inf'].map((le, index) => {
+    sum += counts[index] ?? 0
+    return { labels: { le }, value: sum }
+  })
+}
