@@ -19,9 +19,10 @@ export interface ShownUser extends HostGrants {
 export function readCredential(fields: JsonFields): Credential {
   const [password, text] = [fields.text('password', ''), fields.text('password_hash', '')]
   if (password && text) throw new MqError('invalidParameter', 'give either password or password_hash')
+  const given = fields.text('hashing_algorithm', '')
   if (!text) return password || undefined
   // RabbitMQ named no algorithm while it had only MD5
-  const name = fields.text('hashing_algorithm', '') || (text.length === MD5_TEXT_LENGTH ? 'md5' : 'sha256')
+  const name = given || (text.length === MD5_TEXT_LENGTH ? 'md5' : 'sha256')
   const algorithm = SALTED_ALGORITHMS.find(
     (each) => each === name.replace(ALGORITHM_PREFIX, '').replace('-', '').toLowerCase(),
   )
