@@ -3,7 +3,7 @@ import { HOST_ACTIONS, type HostAction } from '../auth/host-grants.ts'
 import type { Binding, DestinationKind } from '../broker/exchanges/model/definitions.ts'
 import { HostError, titleOf, unmet } from '../broker/exchanges/model/host-error.ts'
 import type { Table } from '../broker/exchanges/model/table.ts'
-import { DEAD_LETTER_QUEUE_ARGUMENT } from '../broker/exchanges/rules/jms-rules.ts'
+import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../broker/exchanges/rules/jms-rules.ts'
 import type { VirtualHost } from '../broker/exchanges/virtual-host.ts'
 import { DEFAULT_EXCHANGE } from '../protocol/body/host-reports.ts'
 import { destinationAt, isTemporary } from '../protocol/jms/destination.ts'
@@ -111,8 +111,9 @@ export class HostPermit {
   }
 
   /** The broker creates that queue, and sends to it, for this user. */
-  #toNameDeadLetterQueue(name: string, { [DEAD_LETTER_QUEUE_ARGUMENT]: target }: Table): void {
-    if (typeof target !== 'string' || target === '' || this.host.queues.find(name)) return
+  #toNameDeadLetterQueue(name: string, { [DEAD_LETTER_QUEUE_ARGUMENT]: rule }: Table): void {
+    if (typeof rule !== 'string' || rule === '' || this.host.queues.find(name)) return
+    const target = deadLetterQueueOf(name, rule)
     this.require('read', 'queue', name)
     this.require('configure', 'queue', target)
     this.require('write', 'queue', target)

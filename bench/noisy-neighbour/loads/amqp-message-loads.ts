@@ -6,7 +6,7 @@ import { amqp, amqpMessage, fill, kafka, manage, mqtt, receive, times } from './
 import { accepted, createTopics } from './kafka-calls.ts'
 import { retain } from './mqtt-loads.ts'
 
-/** Fills queues, and lets one consumer without a prefetch limit read each of them. Nothing is acknowledged. */
+/** Fills queues, and lets one channel without a prefetch limit read each of them. Nothing is acknowledged. */
 async function readWithoutAck(
   run: LoadRun,
   queueCount: number,
@@ -20,7 +20,10 @@ async function readWithoutAck(
     await client.call('queue.bind', { queue, exchange: 'amq.fanout' })
   }
   const count = await fill(run, client, countMax, amqpMessage({ exchange: 'amq.fanout' }))
-  for (const [index, reader] of readers.entries()) reader.send('basic.consume', { queue: `unacked-${index}` })
+  // a quorum queue gives a consumer without a prefetch only 2,000
+  const consumerCount = type === 'quorum' ? Math.ceil(count / 2000) : 1
+  for (const [index, reader] of readers.entries())
+    for (let left = consumerCount; left > 0; left--) reader.send('basic.consume', { queue: `unacked-${index}` })
   await receive(run, readers, count * queueCount)
   return readers
 }

@@ -1,6 +1,6 @@
 import type { Queue } from '../queues/model/queue.ts'
 import { NO_KEYS, QueueMessage } from '../queues/model/queue-message.ts'
-import type { DeathReason } from '../queues/model/queue-rules.ts'
+import type { DeathFacts, DeathReason } from '../queues/model/queue-rules.ts'
 import { deadLetterQueueFor, originOf } from './jms-dead-letters.ts'
 import { OPERATOR } from './model/clients.ts'
 import type { Death } from './model/message-format.ts'
@@ -23,8 +23,9 @@ export function routeDeadLetter(
   host: VirtualHost,
   queue: Queue,
   message: QueueMessage,
-  reason: DeathReason,
+  facts: DeathFacts,
 ): boolean {
+  const { reason } = facts
   const format = host.state.parts.formats.of(message.format)
   const { settings } = host.queues.rulesOf(queue)
   const { 'dead-letter-exchange': exchange, 'dead-letter-routing-key': key } = settings
@@ -44,7 +45,7 @@ export function routeDeadLetter(
   if (!target) return true
   if (host.state.parts.engine.refuses(target, letter)) return false
   letter.setHead(format.headAfter(death, message))
-  format.putHeaders(letter, originOf(queue, message, reason))
+  format.putHeaders(letter, originOf(host, queue, message, facts))
   Object.assign(letter, { exchange: '', key: target.name, moreKeys: NO_KEYS })
   return publish(host, queue, letter, reason)
 }
@@ -78,7 +79,7 @@ function publish(host: VirtualHost, queue: Queue, letter: QueueMessage, reason: 
 
 /** Wildcards easily match dead letters too, and a subscriber would reject those without end. */
 function isEcho(host: VirtualHost, from: Queue, to: Queue, route: RouteFinder): boolean {
-  if (!host.queues.rulesOf(from).jms?.isSubscription || !host.queues.rulesOf(to).jms?.isSubscription)
+  if (!host.queues.rulesOf(from).jms.isSubscription || !host.queues.rulesOf(to).jms.isSubscription)
     return false
   return deathsOf(route.headers).some(({ queue }) => queue === to.name)
 }

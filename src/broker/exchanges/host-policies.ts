@@ -1,7 +1,8 @@
 import { policyBytesOf } from './estimates.ts'
 import type { HostState } from './host-state.ts'
-import type { PolicyKind } from './model/change.ts'
+import type { Change, PolicyKind } from './model/change.ts'
 import type { Policy } from './model/definitions.ts'
+import { NO_FIELDS, type Table } from './model/table.ts'
 import { inertSettings } from './rules/inert-settings.ts'
 import { hasJmsSetting } from './rules/jms-rules.ts'
 import { checkPolicy, type PolicyTarget } from './rules/policy-list.ts'
@@ -43,8 +44,7 @@ export class HostPolicies {
     const before = this.find(name)
     const addedBytes = policyBytesOf(policy) - (before ? policyBytesOf(before) + SMALL_CHANGE_BYTES : 0)
     if (addedBytes > 0) this.#state.parts.memory.admit('definitions', addedBytes)
-    this.#state.record(['+policy', this.#kind, policy])
-    this.#changed()
+    this.#record(['+policy', this.#kind, policy], definition)
     const settings = inertSettings(definition)
     if (settings.length > 0)
       this.#state.parts.log.warn(
@@ -57,8 +57,15 @@ export class HostPolicies {
   /** @returns whether it existed */
   delete(name: string): boolean {
     if (!this.find(name)) return false
-    this.#state.record(['-policy', this.#kind, name])
-    this.#changed()
+    this.#record(['-policy', this.#kind, name])
     return true
+  }
+
+  #record(change: Change, definition: Table = NO_FIELDS): void {
+    const { name, parts, rules } = this.#state
+    // any change can cover or uncover a policy with a time to live
+    if ('message-ttl' in definition || rules.hasKey('message-ttl')) parts.engine.keepTtls(name)
+    this.#state.record(change)
+    this.#changed()
   }
 }

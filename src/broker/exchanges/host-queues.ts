@@ -20,6 +20,7 @@ import {
   completed,
   type Declaration,
   declarationOf,
+  unappliedArguments,
 } from './rules/queue-arguments.ts'
 import { checkNewName, storedText } from './rules/value-checks.ts'
 
@@ -95,6 +96,12 @@ export class HostQueues {
     }
     this.#owners.check(queue, actor, declaration.isExclusive)
     checkSameQueue(this.#titleOf(name), declaration, queue.shape)
+    const settings = unappliedArguments(declaration, queue.shape)
+    if (settings.length > 0)
+      this.#state.parts.log.warn(
+        { vhost: this.#state.name, queue: name, settings },
+        'a repeated declaration does not change the arguments of a queue; use a policy',
+      )
     this.#engine.touch(queue)
     return queue
   }

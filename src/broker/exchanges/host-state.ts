@@ -80,7 +80,7 @@ export class HostState {
   constructor(name: string, parts: HostParts) {
     this.name = name
     this.parts = parts
-    this.rules = new RuleBook(parts.log)
+    this.rules = new RuleBook(parts.log, parts.engine)
     this.graph = new BindingGraph({
       changed: (link, isAdded) => {
         parts.bytes.bindings += (isAdded ? 1 : -1) * bindingBytesOf(link.key, link.argumentsText)

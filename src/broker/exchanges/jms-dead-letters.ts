@@ -1,9 +1,9 @@
 import type { Queue } from '../queues/model/queue.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
-import type { DeathReason } from '../queues/model/queue-rules.ts'
+import type { DeathFacts, DeathReason } from '../queues/model/queue-rules.ts'
 import { JMS_ARGUMENT, ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from './model/jms-format.ts'
 import type { HeaderValue } from './model/message-format.ts'
-import { DEAD_LETTER_QUEUE_ARGUMENT } from './rules/jms-rules.ts'
+import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from './rules/jms-rules.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
 const PERSISTENT = 2
@@ -22,13 +22,14 @@ export function deadLetterQueueFor(
   message: QueueMessage,
   reason: DeathReason,
 ): Queue | undefined {
-  const { deadLetterQueue: name, dropsExpired } = host.queues.rulesOf(queue).jms ?? {}
-  if (name === undefined || reason === 'overflow') return undefined
+  const { deadLetterQueue: rule, dropsExpired } = host.queues.rulesOf(queue).jms
+  if (rule === undefined || reason === 'overflow') return undefined
   const format = host.state.parts.formats.of(message.format)
   // Qpid JMS rejects the messages that expire in its buffer, by the clock of their sender
   const mayHaveExpired = reason === 'expired' || (reason === 'rejected' && message.ttlMs >= 0)
   if (mayHaveExpired && (dropsExpired || format.propertiesOf(message).deliveryMode !== PERSISTENT))
     return undefined
+  const name = deadLetterQueueOf(queue.name, rule)
   const table = { [JMS_ARGUMENT]: 'queue', 'x-queue-type': 'classic', [DEAD_LETTER_QUEUE_ARGUMENT]: name }
   const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
   return host.queues.find(name) ?? host.queues.provide({ name, ...flags, arguments: table })
@@ -36,13 +37,16 @@ export function deadLetterQueueFor(
 
 /** The first name is that of ActiveMQ Classic, and the others are those of Artemis. */
 export function originOf(
+  host: VirtualHost,
   queue: Queue,
   message: QueueMessage,
-  reason: DeathReason,
+  { cause, reason }: DeathFacts,
 ): Record<string, HeaderValue> {
+  // a retry from the queue of a virtual topic must not reach the other queues again
+  const address = host.queues.rulesOf(queue).jms.isSubscription ? message.key : queue.name
   return Object.fromEntries([
-    ['dlqDeliveryFailureCause', CAUSES[reason]],
-    [ORIGINAL_ADDRESS, message.key],
+    ['dlqDeliveryFailureCause', cause ?? CAUSES[reason]],
+    [ORIGINAL_ADDRESS, address],
     [ORIGINAL_QUEUE, queue.name],
   ])
 }

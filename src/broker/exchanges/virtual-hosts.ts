@@ -85,7 +85,7 @@ export class VirtualHosts {
     parts.scope.onClose(() => this.#parts.jobs.cancel())
     engine.owner = {
       rulesOf: (queue) => this.#hostOf(queue).state.rules.rulesOf(queue),
-      deadLetter: (queue, message, reason) => routeDeadLetter(this.#hostOf(queue), queue, message, reason),
+      deadLetter: (queue, message, death) => routeDeadLetter(this.#hostOf(queue), queue, message, death),
     }
     engine.addDefinitions({
       kind: DEFINITION_KIND,

@@ -251,7 +251,7 @@ export abstract class EngineLifecycle implements BrokerFeature {
     this.term = new Term(
       {
         ...{ ...parts, rulesOf, totals, definitions: this.definitions, listeners: this.#listeners },
-        deadLetter: (queue, message, reason) => this.#ownerOf(queue).deadLetter(queue, message, reason),
+        deadLetter: (queue, message, death) => this.#ownerOf(queue).deadLetter(queue, message, death),
         nowMs: () => this.nowMs,
         failed: () => this.#reload(takeover),
       },

@@ -10,7 +10,7 @@ import { Targets } from './journal/targets.ts'
 import { Packer } from './model/packing.ts'
 import type { Queue } from './model/queue.ts'
 import type { QueueMessage } from './model/queue-message.ts'
-import type { DeathReason } from './model/queue-rules.ts'
+import type { DeathFacts } from './model/queue-rules.ts'
 
 /** How many full queues may pass a refused message on as a dead letter, one to the next. */
 const DEPTH_MAX = 16
@@ -121,9 +121,9 @@ export class Publisher {
     }
   }
 
-  deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean {
+  deadLetter(queue: Queue, message: QueueMessage, death: DeathFacts): boolean {
     try {
-      return this.#depth < DEPTH_MAX && this.moving(() => this.#parts.deadLetter(queue, message, reason))
+      return this.#depth < DEPTH_MAX && this.moving(() => this.#parts.deadLetter(queue, message, death))
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       this.#parts.log.warn({ queue: queue.name, error: error.message }, 'could not publish a dead letter')
@@ -225,16 +225,18 @@ export class Publisher {
     for (const queue of queues) {
       const { hasDeadLetters, overflow } = rulesOf(queue)
       if (hasDeadLetters && overflow === 'refuseAsDeadLetter')
-        this.deadLetter(queue, message.copy(), 'overflow')
+        this.deadLetter(queue, message.copy(), { reason: 'overflow' })
     }
   }
 
   isFull(queue: Queue, message: QueueMessage): boolean {
     const { bytesMax, countMax, mayOvershoot, overflow } = this.#parts.rulesOf(queue)
     if (overflow === 'dropOldest' || !this.#hasLimits) return false
-    const { bytes, count } = this.#waitingIn(queue)
+    const waiting = this.#waitingIn(queue)
+    const held = this.#parts.dispatchers.find(queue)?.heldDeadLetters ?? EMPTY
+    const [count, bytes] = [Math.max(waiting.count, 0) + held.count, waiting.bytes + held.bytes]
     if (mayOvershoot) return count > countMax || bytes > bytesMax
-    return Math.max(count, 0) >= countMax || bytes + message.bodyBytes > bytesMax
+    return count >= countMax || bytes + message.bodyBytes > bytesMax
   }
 
   /** Messages that only wait for their commit do not fill the queue. The count is negative if consumers want more. */

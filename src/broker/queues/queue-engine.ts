@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { QUEUE_RULES } from '../../base/release.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import { isWritable } from '../../protocol/model/permission.ts'
@@ -41,6 +42,11 @@ export class QueueEngine extends EngineLifecycle {
   /** Messages below this id can be read. */
   get readableEnd(): number {
     return this.term?.journal.readableEnd ?? this.state.coveredEnd
+  }
+
+  /** Whether the feature level allows the rules that treat stored messages differently than 0.12.0 does. */
+  get allowsNewRules(): boolean {
+    return this.parts.store.features.allows(QUEUE_RULES)
   }
 
   find(space: string, name: string): Queue | undefined {
@@ -86,6 +92,14 @@ export class QueueEngine extends EngineLifecycle {
     this.term?.dispatchers.touch(queue)
   }
 
+  /**
+   * Lets the present messages of a space keep the time to live of their queues. Call this before a change of the rules.
+   * It is not sliced, because that change must be in the same entry.
+   */
+  keepTtls(space: string): void {
+    if (this.allowsNewRules) this.requireTerm().keepTtls(space)
+  }
+
   /** Stores a change of `Definitions`. @param isUrgent whether it is written in this turn */
   define(kind: number, text: string, isUrgent = true): void {
     this.requireTerm().journal.open(isUrgent).definition(kind, text)
@@ -119,7 +133,7 @@ export class QueueEngine extends EngineLifecycle {
 
   /** For a message that dies before it is in the queue. @returns false if the queue must hold it */
   deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean {
-    return this.#publisher.deadLetter(queue, message, reason)
+    return this.#publisher.deadLetter(queue, message, { reason })
   }
 
   /** Call this before the first of several appends that belong together. @throws as `publish` */
@@ -207,7 +221,7 @@ export class QueueEngine extends EngineLifecycle {
     return this.requireTerm().dispatchers.subscribe(queue, receiver)
   }
 
-  /** Shows the ready messages to a browser, and then new ones. The outcomes of its deliveries do nothing. */
+  /** Shows the unacknowledged messages to a browser, and then new ones. The outcomes of its deliveries do nothing. */
   watch(queue: Queue, receiver: Receiver): Subscription {
     return this.requireTerm().dispatchers.watch(queue, receiver)
   }
@@ -231,6 +245,7 @@ export class QueueEngine extends EngineLifecycle {
           dispatcher?.cursorOf(list) ?? new QueueCursor(list, this.state.doubtedEnd, this.rulesOf(queue)),
       )
     return browse(cursors, request, {
+      rules: this.rulesOf(queue),
       read: (id) => reader.copyOf(id, queue.id),
       slices: new WorkSlices(this.parts.clock),
     })

@@ -26,12 +26,19 @@ class Model {
   readonly #random: SeededRandom
   readonly #items = new Map<string, Item>()
   readonly #owners = new Map<number, Set<Client>>()
+  readonly #ignoresPriority: boolean
   #clients: Client[] = []
   #serial = 0
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed)
-    this.#f.queue('q', { levelOf: (priority) => priority, countsReturns: true, flagsOnlyReturns: true })
+    this.#ignoresPriority = seed % 2 === 1
+    this.#f.queue('q', {
+      ignoresPriority: this.#ignoresPriority,
+      levelOf: (priority) => priority,
+      countsReturns: true,
+      flagsOnlyReturns: true,
+    })
   }
 
   async round(): Promise<void> {
@@ -51,9 +58,13 @@ class Model {
   }
 
   get #ready(): Item[] {
-    return [...this.#items.values()]
-      .filter(({ delivery }) => !delivery)
-      .sort((one, other) => other.priority - one.priority)
+    return this.#all.filter(({ delivery }) => !delivery)
+  }
+
+  get #all(): Item[] {
+    return [...this.#items.values()].sort((one, other) =>
+      this.#ignoresPriority ? 0 : other.priority - one.priority,
+    )
   }
 
   get #exclusive(): Client | undefined {
@@ -145,7 +156,7 @@ class Model {
     // a message of a higher priority may still wait for its commit
     assert.equal(
       item,
-      this.#due(client).find(({ priority }) => priority === item.priority),
+      this.#due(client).find(({ priority }) => this.#ignoresPriority || priority === item.priority),
     )
     assert.equal(delivery.returnCount, item.returns)
     assert.equal(delivery.isRedelivered, item.isRedelivered ?? delivery.isRedelivered)
@@ -175,7 +186,7 @@ class Model {
     assert.deepEqual(await this.#f.bodies('q'), bodies)
     assert.deepEqual(
       browser.got.map(({ body }) => body),
-      bodies,
+      this.#all.map(({ body }) => body),
     )
     for (const { delivery } of browser.got) delivery.ack()
     subscription.cancel()
@@ -196,7 +207,7 @@ class Model {
 
 describe('a queue with selectors and groups', () => {
   for (let seed = 0; seed < SEEDS; seed++)
-    it(`follows its model, seed ${seed}${seed > 0 ? ' [sweep]' : ''}`, async () => {
+    it(`follows its model, seed ${seed}${seed > 1 ? ' [sweep]' : ''}`, async () => {
       const model = new Model(seed)
       for (let round = 0; round < 200; round++) await model.round()
     })

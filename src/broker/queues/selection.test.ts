@@ -49,17 +49,44 @@ describe('selectors', () => {
 })
 
 describe('groups', () => {
-  it('keep their consumer when another group of their bucket is closed', async () => {
+  it('keep their consumer until they are closed', async () => {
     const f = new QueuesFixture()
     const groupOf = (message: QueueMessage) => Number(textOf(message))
     const all = [await join(f, { groupOf }), await join(f, { groupOf })]
-    for (const body of ['1', '1025', '-1025', '1', '-1', '1025']) {
+    for (const body of ['1', '1025', '-1025', '1', '-1', '1']) {
       f.publish('q', [body])
       await f.pass(1)
     }
     assert.deepEqual(
       all.map(({ bodies }) => bodies.join(' ')),
-      ['1 1025 -1025 1 -1', '1025'],
+      ['1 1 -1', '1025 -1025 1'],
+    )
+  })
+
+  it('lose their consumer only without an unacknowledged message, and after 4,096 others', async () => {
+    const f = new QueuesFixture({ commitLogFileBytes: 1 << 22 })
+    const groupOf = (message: QueueMessage) => Number(textOf(message))
+    const first = await join(f, { groupOf, credit: 4100 })
+    f.publish(
+      'q',
+      Array.from({ length: 4100 }, (_, at) => `${at + 1}`),
+    )
+    await f.pass(100)
+    for (const { delivery } of first.got.slice(1, 4097)) delivery.ack()
+    const second = await join(f, { groupOf })
+    f.publish('q', ['1', '2', '3', '2', '5000'])
+    await f.pass(10)
+    assert.deepEqual(second.bodies, ['5000'])
+    first.got[4097]?.delivery.ack()
+    await f.pass(10)
+    first.grant(9)
+    await f.pass(10)
+    assert.deepEqual(
+      [second.bodies, first.bodies.slice(4100)],
+      [
+        ['5000', '2', '2'],
+        ['1', '3'],
+      ],
     )
   })
 

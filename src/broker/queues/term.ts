@@ -1,6 +1,7 @@
 import { type BootHost, bootMarkOf, isPresentBoot } from '../../base/boot-mark.ts'
 import { Charge, type HeapBudget } from '../../base/heap-budget.ts'
 import type { Logger } from '../../base/host.ts'
+import { QUEUE_RULES } from '../../base/release.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Steps } from '../../base/steps.ts'
 import { forEachInSteps } from '../../base/steps.ts'
@@ -71,7 +72,7 @@ export class Term {
     this.#restater = new Restater({ ...parts, journal })
     this.dispatchers = new Dispatchers({
       ...{ ...parts, journal, edits },
-      deadLetter: (queue, message, reason) => this.publisher.deadLetter(queue, message, reason),
+      deadLetter: (queue, message, death) => this.publisher.deadLetter(queue, message, death),
       isHeld: () => store.copyRule?.holdsReads === true || !isReadable(settings.brokerPermission),
       delete: (queue) => this.delete(queue),
     })
@@ -129,6 +130,18 @@ export class Term {
     this.journal.open().deletion(queue)
     for (const listener of this.#parts.listeners) listener.deleted?.(queue)
     this.dispatchers.deleted(queue)
+  }
+
+  /** See `QueueEngine.keepTtls`. */
+  keepTtls(space: string): void {
+    const { rulesOf, store } = this.#parts
+    const end = this.journal.messages.queue.nextOffset
+    for (const queue of this.#state.queuesOf(space))
+      for (const list of queue.lists()) {
+        if (list.count === 0 || list.ttls?.at(-1)?.end === end) continue
+        store.features.use(QUEUE_RULES)
+        this.#edits.keepTtl(queue, list, { end, ttlMs: rulesOf(queue).ttlMs })
+      }
   }
 
   /** See `QueueEngine.remove`. */

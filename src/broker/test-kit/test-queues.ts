@@ -138,7 +138,7 @@ export class QueuesFixture {
     })
     test.broker.queues.owner = {
       rulesOf: ({ name }) => ({ ...PLAIN_RULES, ...this.rules.get(name) }),
-      deadLetter: (_, message, reason) =>
+      deadLetter: (_, message, { reason }) =>
         this.publish('dead', [`${textOf(message)}:${reason}`]).every(Boolean),
     }
     test.broker.open()

@@ -231,7 +231,7 @@ describe('the default format for JMS', () => {
   it('ranks as 4 without a priority, but only in a JMS queue', async (t) => {
     const { test } = open(t)
     for (const { name } of [
-      test.queue('jms', { [JMS_ARGUMENT]: 'queue' }),
+      test.queue('jms', { [JMS_ARGUMENT]: 'queue', 'x-jms-priorities': true }),
       test.queue('q', { 'x-max-priority': 9 }),
     ])
       for (const properties of [{ priority: 0 }, { priority: 3 }, {}, { priority: 5 }])

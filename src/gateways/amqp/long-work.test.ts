@@ -21,6 +21,7 @@ async function holding(t: TestContext) {
   }
   BODIES.forEach(publish)
   const client = await amqp.connect()
+  client.send('basic.qos', { prefetchCount: COUNT })
   client.send('basic.consume', { queue: 'q', consumerTag: 'c' })
   assert.ok(await amqp.clock.advanceUntil(() => client.bodies.length === COUNT, 10_000))
   client.send('basic.cancel', { consumerTag: 'c' })

@@ -42,6 +42,14 @@ describe('STOMP messages', () => {
 
   it('follow priority, expiry and delay', async (t) => {
     const stomp = await TestStomp.open(t)
+    const policy = {
+      name: 'p',
+      pattern: '',
+      applyTo: 'all',
+      priority: 0,
+      definition: { 'jms-priorities': true },
+    }
+    stomp.test.broker.hosts.get('/').policies.put(policy)
     const sender = await stomp.connect()
     sender.publish(Q, ['low'], { priority: 1, expires: 0 })
     sender.publish(Q, ['usual'], { expires: stomp.clock.nowMs() + 60_000 })

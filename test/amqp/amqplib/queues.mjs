@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
+import { queueRuleChecks } from './queue-rules.mjs'
 import { becomes, forBothTypes } from './scene.mjs'
 
 export const queueChecks = {
+  ...queueRuleChecks,
+
   async 'server-named'(s) {
     const [first, { queue }] = [await s.channel.assertQueue(''), await s.channel.assertQueue('')]
     assert.match(queue, /^amq\.gen-[\w-]{22}$/)

@@ -9,17 +9,27 @@ const KEYS = ['a', 'b', 'a.b', 'a.b.c', '']
 const PATTERNS = [...KEYS, '#', '*', 'a.*', 'a.#', '#.b.#']
 const HEADERS = [{}, { h: 1 }, { h: 2 }, { h: 1, i: 'a' }]
 
+/** Its dead letters stay, and count towards its limit. Above a limit of 0, RabbitMQ would refuse until it is at 80 % again. */
+const HOLDER = {
+  ...{ 'x-queue-type': 'quorum', 'x-max-length': 0, 'x-overflow': 'reject-publish', 'x-delivery-limit': 1 },
+  ...{ 'x-dead-letter-exchange': 'missing', 'x-dead-letter-strategy': 'at-least-once' },
+}
+
 const WEIGHTS = {
   ...{ declareQueue: 8, deleteQueue: 1, purge: 2, declareExchange: 5, deleteExchange: 1, bind: 9, unbind: 3 },
   ...{ publish: 55, endPublishing: 5, get: 14, consume: 6, cancel: 4, settle: 24, settleUnknown: 1 },
-  ...{ recover: 2, selectTx: 1, endTx: 5, closeChannel: 3 },
+  ...{ recover: 2, selectTx: 1, endTx: 5, closeChannel: 3, breakConnection: 3, setPolicy: 6 },
 }
 
 /** @returns objects with `act`, the name of a method of `Session`, and its arguments */
 export function operationsOf(seed, count) {
   const random = new SeededRandom(seed)
   // Some features are not combined: see "The differential test" in ../README.md.
-  const maker = new Maker(random, { hasQuorum: seed % 3 === 0, hasExpiry: seed % 3 === 1 })
+  const maker = new Maker(random, {
+    hasQuorum: seed % 3 === 0,
+    hasExpiry: seed % 3 === 1,
+    hasHolder: seed % 6 === 0,
+  })
   const operation = (act, name) => ({ act, ...(maker[act]?.(name) ?? maker.onQueue()) })
   return [
     ...QUEUES.map((queue) => operation('declareQueue', queue)),
@@ -32,15 +42,17 @@ class Maker {
   #random
   #hasQuorum
   #hasExpiry
+  #hasHolder
   /** The first declaration of each name since its deletion. Later ones repeat it, or change one value. */
   #declared = new Map()
   #bindings = []
   #messageCount = 0
 
-  constructor(random, { hasQuorum, hasExpiry }) {
+  constructor(random, { hasQuorum, hasExpiry, hasHolder }) {
     this.#random = random
     this.#hasQuorum = hasQuorum
     this.#hasExpiry = hasExpiry
+    this.#hasHolder = hasHolder
   }
 
   onQueue() {
@@ -48,6 +60,7 @@ class Maker {
   }
 
   declareQueue(queue = this.#oneOf(QUEUES)) {
+    if (this.#hasHolder && queue === 'q2') return { queue, args: HOLDER }
     const isQuorum = this.#hasQuorum && queue !== 'q0'
     const args = this.#declaration(queue, {
       'x-queue-type': isQuorum ? 'quorum' : this.#maybe(3, ['classic']),
@@ -59,7 +72,7 @@ class Maker {
       ),
       'x-message-ttl': this.#maybe(5, isQuorum ? [3_600_000] : [0, 3_600_000]),
       ...(isQuorum
-        ? { 'x-delivery-limit': this.#maybe(2, [1, 2]) }
+        ? { 'x-delivery-limit': this.#maybe(2, [0, 1, 2, -1, -1]) }
         : { 'x-max-priority': this.#maybe(3, [2, 9]) }),
       ...(this.#hasExpiry && {
         'x-max-priority': undefined,
@@ -71,6 +84,16 @@ class Maker {
       queue,
       args: { ...args, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': `${queue}.dead` },
     }
+  }
+
+  /** An empty definition deletes the policy. */
+  setPolicy() {
+    const definition = {
+      'max-length': this.#maybe(3, [2, 5]),
+      'message-ttl': this.#maybe(2, this.#hasExpiry ? [0, 0, 3_600_000] : [3_600_000]),
+      'delivery-limit': this.#hasQuorum ? this.#maybe(2, [1, 3, -1]) : undefined,
+    }
+    return { ...this.onQueue(), definition: JSON.parse(JSON.stringify(definition)) }
   }
 
   deleteQueue() {
@@ -119,7 +142,8 @@ class Maker {
       ...{
         mandatory: this.#maybe(3, [true]),
         persistent: this.#maybe(2, [true]),
-        inTx: this.#maybe(7, [true]),
+        // a full quorum queue of RabbitMQ still takes the rest of a commit
+        inTx: this.#hasHolder ? undefined : this.#maybe(7, [true]),
       },
       priority: this.#maybe(2, [0, 1, 2, 4]),
       expiration: this.#maybe(8, this.#hasExpiry ? [0] : [3_600_000]),

@@ -3,27 +3,31 @@ import { closeText, tx } from '../amqplib/methods.mjs'
 import { avoided, compared } from '../differences.mjs'
 import { QUEUES } from './operations.mjs'
 
-const REQUEUING = ['recover', 'closeChannel', 'settleUnknown', 'endTx']
+const REQUEUING = ['recover', 'closeChannel', 'breakConnection', 'settleUnknown', 'endTx']
 
 /**
  * Applies operations to one virtual host, and records all that a client can see.
- * Brokers promise no order between queues. So each queue has its own channel, and its own queue for dead letters.
+ * Brokers promise no order between queues. So each queue has its own connection, and its own queue for dead letters.
  */
 export class Session {
-  #connection
+  #broker
   #vhost
+  /** By queue. The other lanes share the one with the empty name. */
+  #connections = new Map()
+  /** The definitions of the policies, by their queue. */
+  #policies = new Map()
   /** By purpose or queue: `channel`, the `held` delivery tags, their `holders`, `consumerTag`, and in a transaction `settled`. */
   #lanes = new Map()
   /** Facts for `compared`, by the name of each existing queue. */
   #queues = new Map()
   /** Lists of what has happened since the operation began, by source. */
   #events = {}
+  #mayHaveExpired = false
 
   async open(broker, vhost) {
     await broker.api('PUT', `vhosts/${vhost}`, {})
     this.#vhost = vhost
-    this.#connection = await amqp.connect(`${broker.url}/${vhost}`, { noDelay: true })
-    this.#connection.on('error', (error) => this.#record('connection', closeText(error)))
+    this.#broker = broker
     const { channel } = await this.#lane('dead')
     for (const queue of QUEUES.map((name) => `${name}.dead`)) {
       await channel.assertQueue(queue)
@@ -33,7 +37,7 @@ export class Session {
   }
 
   close() {
-    this.#connection?.connection.stream.destroy(new Error('the session has ended'))
+    for (const name of this.#connections.keys()) this.#drop(name)
   }
 
   async apply({ act, ...operation }) {
@@ -43,7 +47,7 @@ export class Session {
       if (operation.requeue || REQUEUING.includes(act)) await this.#beforeRequeue(lane, operation.queue)
       this.#record('result', await this[act](lane, operation))
       // a round trip, since some methods have no response
-      if (act !== 'closeChannel') await lane.channel.checkExchange('amq.direct')
+      if (act !== 'closeChannel' && act !== 'breakConnection') await lane.channel.checkExchange('amq.direct')
     } catch (error) {
       if (!this.#events.closed) throw error
     }
@@ -95,7 +99,7 @@ export class Session {
   }
 
   publish({ channel }, { exchange, key, body, inTx, ...options }) {
-    if (options.expiration === 0) for (const facts of this.#queues.values()) facts.mayHaveExpired = true
+    if (options.expiration === 0) this.#mayHaveExpired = true
     return new Promise((resolve) => {
       channel.publish(exchange, key, Buffer.from(body), options, (error) =>
         resolve(error?.message ?? 'confirmed'),
@@ -111,7 +115,7 @@ export class Session {
   async get(lane, { queue, noAck }) {
     const message = await lane.channel.get(queue, { noAck })
     if (message && !noAck) lane.held.push(message.fields.deliveryTag)
-    return message && compared.got(shown(message), this.#queues.get(queue))
+    return message && compared.got(shown(message), { mayHaveExpired: this.#mayHaveExpired })
   }
 
   async consume(lane, { queue, noAck, prefetch }) {
@@ -175,6 +179,36 @@ export class Session {
     return channel.close()
   }
 
+  breakConnection(_, { queue }) {
+    this.#drop(queue)
+    this.#lanes.delete(queue)
+  }
+
+  async setPolicy(_, { queue, definition }) {
+    const path = `policies/${this.#vhost}/${queue}`
+    if (Object.keys(definition).length > 0) {
+      await this.#broker.api('PUT', path, { pattern: `^${queue}$`, 'apply-to': 'queues', definition })
+      this.#policies.set(queue, definition)
+    } else if (this.#policies.delete(queue)) await this.#broker.api('DELETE', path)
+    if (definition['message-ttl'] === 0) this.#mayHaveExpired = true
+  }
+
+  #drop(name) {
+    const connection = this.#connections.get(name)
+    this.#connections.delete(name)
+    connection.connection.stream.destroy(new Error('broken by the test'))
+  }
+
+  async #connectionOf(lane) {
+    const name = QUEUES.includes(lane) ? lane : ''
+    if (this.#connections.has(name)) return this.#connections.get(name)
+    const connection = await amqp.connect(`${this.#broker.url}/${this.#vhost}`, { noDelay: true })
+    connection.on('error', (error) => {
+      if (this.#connections.get(name) === connection) this.#record('connection', closeText(error))
+    })
+    return this.#connections.set(name, connection).get(name)
+  }
+
   async #beforeRequeue(lane, queue) {
     // TernMQ requeues all messages together. RabbitMQ requeues those of `basic.get` first, and then those of each consumer
     const isMixed = new Set(lane.held.map((tag) => lane.holders[tag])).size > 1
@@ -185,15 +219,18 @@ export class Session {
   }
 
   #avoids(situation, queue) {
-    return avoided[situation](this.#queues.get(queue)?.args ?? {})
+    const policy = Object.entries(this.#policies.get(queue) ?? {}).map(([key, value]) => [`x-${key}`, value])
+    return avoided[situation]({ ...Object.fromEntries(policy), ...this.#queues.get(queue)?.args })
   }
 
   async #lane(name) {
     if (this.#lanes.has(name)) return this.#lanes.get(name)
-    const channel = await this.#connection[name === 'confirms' ? 'createConfirmChannel' : 'createChannel']()
+    const channel = await (await this.#connectionOf(name))[
+      name === 'confirms' ? 'createConfirmChannel' : 'createChannel'
+    ]()
     channel.on('error', (error) => this.#record('closed', closeText(error)))
     channel.on('return', (message) => this.#record('returned', shown(message)))
-    channel.on('close', () => this.#lanes.delete(name))
+    channel.on('close', () => this.#lanes.get(name)?.channel === channel && this.#lanes.delete(name))
     if (name === 'tx') await tx.select(channel)
     return this.#lanes.set(name, { channel, held: [], holders: {}, consumerCount: 0 }).get(name)
   }
@@ -214,7 +251,9 @@ export class Session {
 function laneOf(act, { queue, inTx }) {
   if (inTx || act === 'endPublishing') return 'tx'
   if (act === 'publish') return 'confirms'
-  return queue === undefined || ['declareQueue', 'deleteQueue', 'purge'].includes(act) ? 'definitions' : queue
+  return queue === undefined || ['declareQueue', 'deleteQueue', 'purge', 'setPolicy'].includes(act)
+    ? 'definitions'
+    : queue
 }
 
 function shown({ content, fields, properties }) {

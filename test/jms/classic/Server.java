@@ -1,16 +1,25 @@
 import org.apache.activemq.broker.BrokerService;
+import org.apache.activemq.broker.region.policy.IndividualDeadLetterStrategy;
 import org.apache.activemq.broker.region.policy.PolicyEntry;
 import org.apache.activemq.broker.region.policy.PolicyMap;
+import org.apache.activemq.command.ActiveMQQueue;
 import org.apache.activemq.store.kahadb.KahaDBPersistenceAdapter;
 
-/** Arguments: the ports for OpenWire, AMQP and STOMP. Delays and priorities are on, as in TernMQ, unless the property plain is set. */
+/** Arguments: the ports for OpenWire, AMQP and STOMP. Delays are on, as in TernMQ, unless the property plain is set. */
 public final class Server {
     public static void main(String[] ports) throws Exception {
-        var policy = new PolicyEntry();
-        policy.setPrioritizedMessages(!Boolean.getBoolean("plain"));
+        // the same queues and policies as in ../definitions.json
+        var priorities = new PolicyEntry();
+        priorities.setPrioritizedMessages(true);
+        var ownDeadLetters = new IndividualDeadLetterStrategy();
+        ownDeadLetters.setQueuePrefix("DLQ.");
+        var own = new PolicyEntry();
+        own.setDeadLetterStrategy(ownDeadLetters);
         var policies = new PolicyMap();
-        policies.setDefaultEntry(policy);
+        policies.put(new ActiveMQQueue("priorities"), priorities);
+        policies.put(new ActiveMQQueue("own.>"), own);
         var broker = new BrokerService();
+        broker.setDestinations(new ActiveMQQueue("declared.classic,declared.quorum,own.declared").getCompositeDestinations());
         broker.setUseJmx(false);
         broker.setSchedulerSupport(!Boolean.getBoolean("plain"));
         ((KahaDBPersistenceAdapter) broker.getPersistenceAdapter()).setJournalDiskSyncStrategy(System.getProperty("sync", "always"));

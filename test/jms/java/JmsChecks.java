@@ -11,6 +11,9 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.concurrent.LinkedBlockingQueue;
 
+import org.apache.activemq.ActiveMQConnectionFactory;
+import org.apache.activemq.command.ActiveMQMessage;
+
 /** The behaviour that all JMS clients get. */
 record JmsChecks(ConnectionFactory factory) {
     void add() {
@@ -24,6 +27,16 @@ record JmsChecks(ConnectionFactory factory) {
         check("transactions", this::transactions);
         check("redelivery", this::redelivery);
         check("dead-letters", this::deadLetters);
+        check("declared-dead-letters", name -> givenUp(name, "ActiveMQ.DLQ", "declared.classic", "declared.quorum"));
+        check("own-dead-letters", name -> {
+            for (var queue : List.of("own.declared", "own.created")) givenUp(name, "DLQ." + queue, queue);
+        });
+        check("arrival-order", this::arrivalOrder);
+        check("new-groups", this::newGroups);
+        if (isOpenWire()) {
+            check("failure-causes", this::failureCauses);
+            check("endless-redelivery", this::endlessRedelivery);
+        }
         check("priorities", this::priorities);
         check("groups", this::groups);
         check("deep-selectors", this::deepSelectors);
@@ -164,11 +177,86 @@ record JmsChecks(ConnectionFactory factory) {
             var consumer = jms.consumer(queue);
             equal(expect(dead, "expired").getJMSExpiration(), 0L);
             // ActiveMQ's client gives up before the broker does
-            for (int left = factory.getClass().getName().contains("qpid") ? 10 : 7; left > 0; left--) {
+            for (int left = isOpenWire() ? 7 : 10; left > 0; left--) {
                 expect(consumer, "poison");
                 jms.session.rollback();
             }
             if (expect(dead, "poison") instanceof org.apache.activemq.command.Message own) equal(own.getOriginalDestination(), queue);
+        }
+    }
+
+    private boolean isOpenWire() {
+        return factory instanceof ActiveMQConnectionFactory;
+    }
+
+    /** Rolls a message of each queue back until the client or the broker gives up. */
+    private void givenUp(String name, String deadLetterQueue, String... queues) throws Exception {
+        try (var plain = new Jms(factory); var jms = new Jms(factory, SESSION_TRANSACTED, null)) {
+            var dead = plain.session.createConsumer(plain.queue(deadLetterQueue), "origin = '" + name + "'");
+            for (var queue : queues) {
+                plain.producer.send(plain.queue(queue), plain.text(queue, "origin", name));
+                var consumer = jms.consumer(jms.queue(queue));
+                // a quorum queue has its own limit
+                for (int left = isOpenWire() ? 7 : queue.endsWith("quorum") ? 21 : 10; left > 0; left--) {
+                    expect(consumer, queue);
+                    jms.session.rollback();
+                }
+                expect(dead, queue);
+            }
+        }
+    }
+
+    private void failureCauses(String name) throws Exception {
+        try (var jms = new Jms(factory); var failing = new Jms(factory)) {
+            var queue = jms.queue("Consumer.A.VirtualTopic." + name);
+            failing.consumer(queue).setMessageListener(message -> {
+                throw new IllegalArgumentException("no such customer");
+            });
+            jms.producer.send(jms.topic("VirtualTopic." + name), jms.text("a", "origin", name));
+            var letter = take(jms.session.createConsumer(jms.queue("ActiveMQ.DLQ"), "origin = '" + name + "'"));
+            equal(((ActiveMQMessage) letter).getOriginalDestination(), queue);
+            var cause = letter.getStringProperty("dlqDeliveryFailureCause");
+            equal(cause.replaceAll("(?s)Delivery.*maximumRedeliveries = 6.*cause:", ""), "java.lang.Throwable: java.lang.IllegalArgumentException: no such customer");
+        }
+    }
+
+    private void endlessRedelivery(String name) throws Exception {
+        var patient = openWire(OPENWIRE_URL);
+        patient.getRedeliveryPolicy().setMaximumRedeliveries(-1);
+        try (var jms = new Jms(patient)) {
+            jms.send(jms.queue(name), "a");
+            for (int left = 25; left > 0; left--) {
+                var session = jms.connection.createSession(true, SESSION_TRANSACTED);
+                expect(session.createConsumer(jms.queue(name)), "a");
+                session.rollback();
+                session.close();
+            }
+        }
+    }
+
+    private void arrivalOrder(String name) throws Exception {
+        try (var jms = new Jms(factory, AUTO_ACKNOWLEDGE, name)) {
+            jms.session.createDurableSubscriber(jms.topic(name), "s").close();
+            for (var to : List.of(jms.queue(name), jms.topic(name)))
+                for (var body : List.of("4", "9", "0", "5"))
+                    jms.producer.send(to, jms.text(body, "JMSXGroupID", "order"), DeliveryMode.PERSISTENT, Integer.parseInt(body), 0);
+            expect(jms.consumer(jms.queue(name)), "4", "9", "0", "5");
+            expect(jms.session.createDurableSubscriber(jms.topic(name), "s"), "4", "9", "0", "5");
+        }
+    }
+
+    private void newGroups(String name) throws Exception {
+        try (var jms = new Jms(factory, SESSION_TRANSACTED, null); var one = new Jms(factory); var two = new Jms(factory)) {
+            var arrivals = new LinkedBlockingQueue<Jms>();
+            int group = 0, second = 0;
+            for (var each : List.of(one, two)) {
+                each.consumer(jms.queue(name)).setMessageListener(message -> arrivals.add(each));
+                int count = each == one ? 3000 : 300;
+                for (int left = count; left > 0; left--) jms.producer.send(jms.queue(name), jms.text("", "JMSXGroupID", "order-" + group++), DeliveryMode.NON_PERSISTENT, 4, 0);
+                jms.session.commit();
+                for (int left = count; left > 0; left--) if (next(arrivals) == two) second++;
+            }
+            equal(Math.min(second, 100), 100);
         }
     }
 
@@ -218,6 +306,12 @@ record JmsChecks(ConnectionFactory factory) {
             equal(Collections.list(jms.session.createBrowser(queue).getEnumeration()).size(), 3);
             equal(Collections.list(jms.session.createBrowser(queue, "n <> 1").getEnumeration()).size(), 2);
             equal(expect(jms.consumer(queue), "0", "1", "2").getJMSRedelivered(), false);
+        }
+        try (var jms = new Jms(factory, CLIENT_ACKNOWLEDGE, null)) {
+            var queue = jms.queue(name + ".prefetched");
+            jms.send(queue, "a", "b", "c");
+            expect(jms.consumer(queue), "a");
+            equal(Collections.list(jms.session.createBrowser(queue).getEnumeration()).size(), 3);
         }
     }
 

@@ -53,8 +53,10 @@ export async function withBroker({ env, ...options }, use) {
 
 async function startTernmq(t, options) {
   const all = []
+  // the same queues and policies as in ../classic/Server.java
+  const settings = { amqpDefinitionsFile: join(FOLDER, 'definitions.json'), ...options.settings }
   const management = options.hasManagement ? (await freePorts()).http : undefined
-  const { cluster, ports, server } = await startServer(t, options, (free) => {
+  const { cluster, ports, server } = await startServer(t, { ...options, settings }, (free) => {
     all.push(jmsPortsOf(free))
     return { ...listenersAt(jmsPortsOf(free)), amqpManagementPort: management }
   })

@@ -79,5 +79,6 @@ export class StreamConsumer implements Subscription, TailReader, Delivery {
   }
 
   readonly release = (): void => undefined
+  readonly requeue = this.release
   readonly reject = this.release
 }

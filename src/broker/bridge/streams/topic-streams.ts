@@ -56,6 +56,7 @@ export class TopicStreams implements Streams {
       readyBytes: 0,
       unacked: 0,
       unackedBytes: 0,
+      deadLettersHeld: 0,
       consumers: stream?.consumers.size ?? 0,
       ...(stream?.counts ?? NO_COUNTS),
     }

@@ -2,7 +2,7 @@ import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
 import type { QueueRules } from '../../queues/model/queue-rules.ts'
 import type { AppliedPolicies } from '../model/definitions.ts'
 import type { Table, Value } from '../model/table.ts'
-import { type JmsRules, jmsRulesOf } from './jms-rules.ts'
+import { JMS_RETURNS_MAX, type JmsRules, jmsRulesOf, type RuleContext } from './jms-rules.ts'
 import type { Declaration } from './queue-arguments.ts'
 import { merged, settingOfArgument } from './settings.ts'
 
@@ -17,52 +17,59 @@ const JMS_PRIORITY_MAX = 9
 export class EffectiveRules implements QueueRules {
   readonly ttlMs: number
   readonly unusedMsMax: number
+  readonly isUsedWhileHeld: boolean
   readonly countMax: number
   readonly bytesMax: number
   readonly overflow: QueueRules['overflow'] = 'dropOldest'
   readonly mayOvershoot: boolean
+  readonly ignoresPriority: boolean
   readonly overtakesMax: number
   readonly servesOnArrival: boolean
   readonly singleConsumer: QueueRules['singleConsumer']
   readonly countsReturns: boolean
   readonly flagsOnlyReturns: boolean
   readonly returnsMax: number
+  readonly hasOwnReturnsMax: boolean
+  readonly requeuesAtBack: boolean
   readonly hasDeadLetters: boolean
   /** Whether a dead letter waits until it has destinations, and all of them take it. */
   readonly holdsDeadLetters: boolean
-  readonly jms: JmsRules | undefined
+  readonly jms: JmsRules
   readonly policies: AppliedPolicies
   /** Arguments and policies together, by policy key. */
   readonly settings: Table
   readonly #isQuorum: boolean
   readonly #priorityMax: number
 
-  /** @param isLast see `isLastQueue` */
-  constructor(declaration: Declaration, policies: AppliedPolicies, isLast = false) {
+  constructor(declaration: Declaration, policies: AppliedPolicies, context: RuleContext) {
     const isQuorum = declaration.type === 'quorum'
     const settings = settingsOf(declaration, policies.definition)
-    const jms = jmsRulesOf(declaration, settings, isLast)
+    const jms = jmsRulesOf(declaration, settings, context)
     this.jms = jms
     this.#isQuorum = isQuorum
-    this.#priorityMax = limitOf(settings['max-priority'] ?? (jms ? JMS_PRIORITY_MAX : 0))
+    this.#priorityMax = limitOf(settings['max-priority'] ?? (this.#hasJmsLevels ? JMS_PRIORITY_MAX : 0))
+    this.ignoresPriority = !isQuorum && !jms.hasPriorities && settings['max-priority'] === undefined
     this.policies = policies
     this.settings = settings
     this.ttlMs = limitOf(settings['message-ttl'])
     this.unusedMsMax = limitOf(settings.expires)
+    this.isUsedWhileHeld = isQuorum
     this.countMax = limitOf(settings['max-length'])
     this.bytesMax = limitOf(settings['max-length-bytes'])
     if (settings.overflow === 'reject-publish') this.overflow = 'refuse'
     if (settings.overflow === 'reject-publish-dlx' && !isQuorum) this.overflow = 'refuseAsDeadLetter'
     this.mayOvershoot = isQuorum
     this.overtakesMax = isQuorum ? QUORUM.overtakesMax : NO_LIMIT
-    this.servesOnArrival = jms === undefined
+    this.servesOnArrival = !jms.isJmsQueue
     if (settings['single-active-consumer']) this.singleConsumer = isQuorum ? 'highest' : 'oldest'
-    this.flagsOnlyReturns = jms !== undefined
-    this.countsReturns = isQuorum || this.flagsOnlyReturns
-    this.returnsMax = isQuorum
-      ? limitOf(settings['delivery-limit'] ?? QUORUM.deliveryLimit)
-      : (jms?.returnsMax ?? NO_LIMIT)
-    this.hasDeadLetters = (settings['dead-letter-exchange'] ?? jms?.deadLetterQueue) !== undefined
+    this.flagsOnlyReturns = jms.isJmsQueue
+    this.returnsMax = returnsMaxOf(settings, jms, isQuorum)
+    this.hasOwnReturnsMax = isQuorum || jms.returnsMax !== undefined
+    this.countsReturns = isQuorum || jms.isJmsQueue || this.returnsMax < NO_LIMIT
+    this.requeuesAtBack = isQuorum && this.returnsMax === NO_LIMIT
+    this.hasDeadLetters =
+      settings['dead-letter-exchange'] !== undefined ||
+      (jms.isForAllDeaths && jms.deadLetterQueue !== undefined)
     this.holdsDeadLetters =
       this.hasDeadLetters &&
       settings['dead-letter-strategy'] === 'at-least-once' &&
@@ -70,7 +77,7 @@ export class EffectiveRules implements QueueRules {
   }
 
   levelOf(given: number, lacksPriority = false): number {
-    const priority = lacksPriority && this.jms ? DEFAULT_PRIORITY : given
+    const priority = lacksPriority && this.#hasJmsLevels ? DEFAULT_PRIORITY : given
     return this.#isQuorum ? Number(priority >= QUORUM.highFrom) : Math.min(priority, this.#priorityMax)
   }
 
@@ -86,6 +93,18 @@ export class EffectiveRules implements QueueRules {
       conflicts.push('dead-letter-routing-key requires dead-letter-exchange')
     return conflicts
   }
+
+  /** A JMS queue always stores its messages by priority, so that a policy can reorder its backlog. */
+  get #hasJmsLevels(): boolean {
+    return this.jms.isJmsQueue || this.jms.hasPriorities
+  }
+}
+
+function returnsMaxOf(settings: Table, jms: JmsRules, isQuorum: boolean): number {
+  const given = settings['delivery-limit']
+  if (given !== undefined) return Math.min(limitOf(given), jms.returnsMax ?? NO_LIMIT)
+  if (isQuorum) return jms.returnsMax ?? QUORUM.deliveryLimit
+  return jms.returnsMax ?? (jms.isJmsQueue ? JMS_RETURNS_MAX : NO_LIMIT)
 }
 
 function settingsOf(declaration: Declaration, policy: Table): Table {

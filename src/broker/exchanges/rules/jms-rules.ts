@@ -1,38 +1,79 @@
 import { JMS_ARGUMENT } from '../model/jms-format.ts'
-import type { Table } from '../model/table.ts'
+import { NO_FIELDS, type Table } from '../model/table.ts'
 import type { Declaration } from './queue-arguments.ts'
 
 export const DEAD_LETTER_QUEUE_ARGUMENT = 'x-jms-dead-letter-queue'
 
-/** The name is that of ActiveMQ Classic, and the limit that of Artemis. */
-const DEFAULTS = { deadLetterQueue: 'ActiveMQ.DLQ', deliveryLimit: 10 } as const
+/** The name is that of ActiveMQ Classic. */
+const DEFAULT_DEAD_LETTER_QUEUE = 'ActiveMQ.DLQ'
 
+/** Ten deliveries, as in Artemis. */
+export const JMS_RETURNS_MAX = 9
+
+/** In the name of a dead-letter queue, it stands for the queue in which the message has died. */
+const PLACEHOLDER = '{queue}'
+
+const NAME_BYTES_MAX = 255
+
+/** What the keys with the prefix `jms-` mean for a queue. */
 export interface JmsRules {
-  /** Undefined: dead messages are dropped. */
-  readonly deadLetterQueue: string | undefined
-  readonly returnsMax: number
+  /** Whether a client of JMS or STOMP has created it. */
+  readonly isJmsQueue: boolean
   readonly isSubscription: boolean
   readonly dropsExpired: boolean
+  /** Can have the placeholder. Undefined: dead messages are dropped. */
+  readonly deadLetterQueue: string | undefined
+  /** Otherwise the dead-letter queue gets only the messages that a consumer of JMS or STOMP gives up. */
+  readonly isForAllDeaths: boolean
+  /** Undefined if no key sets it. */
+  readonly returnsMax: number | undefined
+  readonly hasPriorities: boolean
 }
 
-/** Undefined for a queue without `JMS_ARGUMENT`. */
-export function jmsRulesOf(declaration: Declaration, settings: Table, isLast: boolean): JmsRules | undefined {
-  const kind = declaration.arguments[JMS_ARGUMENT]
-  if (kind === undefined || declaration.type !== 'classic') return undefined
-  const limit = Number(settings['jms-delivery-limit'] ?? DEFAULTS.deliveryLimit)
-  const name = String(settings['jms-dead-letter-queue'] ?? DEFAULTS.deadLetterQueue)
-  const isSubscription = kind === 'subscription' || kind === 'shared'
+export interface RuleContext {
+  /** See `QueueEngine.allowsNewRules`. */
+  readonly allowsNewRules: boolean
+  /** See `isLastQueue`. */
+  readonly isLast?: boolean
+}
+
+export function jmsRulesOf(declaration: Declaration, settings: Table, context: RuleContext): JmsRules {
+  const { allowsNewRules, isLast } = context
+  const kind = declaration.type === 'classic' ? declaration.arguments[JMS_ARGUMENT] : undefined
+  const isJmsQueue = kind !== undefined
+  const keys = isJmsQueue || allowsNewRules ? settings : NO_FIELDS
+  const {
+    'jms-dead-letter-queue': given,
+    'jms-delivery-limit': limit,
+    'jms-priorities': hasPriorities,
+  } = keys
+  let name = String(given ?? DEFAULT_DEAD_LETTER_QUEUE)
+  // short-lived queues would leave ever more dead-letter queues behind
+  if (name.includes(PLACEHOLDER) && !declaration.isDurable) name = DEFAULT_DEAD_LETTER_QUEUE
+  let returnsMax = typeof limit === 'number' ? limit - 1 : undefined
+  if (isLast || limit === -1) returnsMax = Number.POSITIVE_INFINITY
   return {
+    isJmsQueue,
+    isSubscription: kind === 'subscription' || kind === 'shared',
+    dropsExpired: !declaration.isDurable && kind !== 'queue',
     deadLetterQueue: isLast || name === '' ? undefined : name,
-    returnsMax: isLast || limit < 0 ? Number.POSITIVE_INFINITY : limit - 1,
-    isSubscription,
-    dropsExpired: kind === 'temporary' || (isSubscription && !declaration.isDurable),
+    isForAllDeaths: isJmsQueue || (given ?? limit) !== undefined,
+    returnsMax,
+    hasPriorities: allowsNewRules ? hasPriorities === true : isJmsQueue,
   }
 }
 
+/** The dead-letter queue of one queue. @param rule see `JmsRules.deadLetterQueue` */
+export function deadLetterQueueOf(queue: string, rule: string): string {
+  const name = rule.replace(PLACEHOLDER, () => queue)
+  return Buffer.byteLength(name) > NAME_BYTES_MAX ? DEFAULT_DEAD_LETTER_QUEUE : name
+}
+
 /** Whether dead letters end in this queue. The name decides, because a consumer can create it before the first one. */
-export function isLastQueue(name: string, rules: JmsRules): boolean {
-  return name === DEFAULTS.deadLetterQueue || name === rules.deadLetterQueue
+export function isLastQueue(name: string, { deadLetterQueue: rule = '' }: JmsRules): boolean {
+  const at = rule.indexOf(PLACEHOLDER)
+  if (name === DEFAULT_DEAD_LETTER_QUEUE || name === rule) return true
+  return at >= 0 && name.startsWith(rule.slice(0, at)) && name.endsWith(rule.slice(at + PLACEHOLDER.length))
 }
 
 /** Whether queue arguments or policy keys need the feature `jms`. */

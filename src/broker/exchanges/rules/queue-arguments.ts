@@ -12,6 +12,12 @@ export interface Declaration extends Omit<QueueDefinition, 'name'> {
 
 const STREAM_CONSUMER_ARGUMENTS = ['x-stream-offset', 'x-stream-filter', 'x-stream-match-unfiltered']
 
+export const CONSUMER_ARGUMENTS: readonly string[] = [
+  'x-priority',
+  'x-consumer-timeout',
+  ...STREAM_CONSUMER_ARGUMENTS,
+]
+
 const byShape = new WeakMap<QueueShape, Declaration>()
 
 export function declarationOf(shape: QueueShape): Declaration {
@@ -64,6 +70,14 @@ export function checkSameQueue(title: string, received: Declaration, shape: Queu
     auto_delete: each.isAutoDelete,
   })
   checkEquivalent(title, names, { received: fieldsOf(received), current: fieldsOf(current) })
+}
+
+/** Names the arguments of a repeated declaration that `checkSameQueue` allows to differ, and that do differ. */
+export function unappliedArguments({ arguments: received }: Declaration, shape: QueueShape): string[] {
+  const current = declarationOf(shape).arguments
+  return Object.keys(received).filter(
+    (name) => settingOfArgument(name)?.isLoose && received[name] !== current[name],
+  )
 }
 
 export function checkConsumer(title: string, type: QueueType, table: Table): void {

@@ -1,31 +1,34 @@
 import type { Logger } from '../../../base/host.ts'
 import type { Queue, QueueShape } from '../../queues/model/queue.ts'
 import type { PolicyKind } from '../model/change.ts'
-import type { AppliedPolicies, ExchangeDefinition } from '../model/definitions.ts'
+import type { AppliedPolicies, ExchangeDefinition, Policy } from '../model/definitions.ts'
 import { NO_FIELDS } from '../model/table.ts'
 import { EffectiveRules } from './effective-rules.ts'
 import { inertSettings } from './inert-settings.ts'
-import { isLastQueue } from './jms-rules.ts'
+import { hasJmsSetting, isLastQueue, type RuleContext } from './jms-rules.ts'
 import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
 import { merged } from './settings.ts'
 
 interface Match {
   readonly applied: AppliedPolicies
-  readonly rules: WeakMap<QueueShape, EffectiveRules>
+  /** By `RuleContext.allowsNewRules`. */
+  readonly rules: readonly WeakMap<QueueShape, EffectiveRules>[]
 }
 
 /** Applies the policies of a virtual host. Queues with the same shape and policies share their rules. */
 export class RuleBook {
   readonly lists: Readonly<Record<PolicyKind, PolicyList>>
   readonly #log: Logger
+  readonly #level: RuleContext
   /** By the names of the policy and the operator policy. */
   readonly #matches = new Map<string | undefined, Map<string | undefined, Match>>()
   #byExchange = new WeakMap<ExchangeDefinition, AppliedPolicies>()
 
-  constructor(log: Logger) {
+  constructor(log: Logger, level: RuleContext) {
     this.lists = { policy: new PolicyList(log), operatorPolicy: new PolicyList(log) }
     this.#log = log
+    this.#level = level
   }
 
   /** Call this after a change of a list. */
@@ -34,19 +37,27 @@ export class RuleBook {
     this.#byExchange = new WeakMap()
   }
 
-  rulesOf({ name, shape }: Queue): EffectiveRules {
+  hasKey(key: string): boolean {
+    return Object.values(this.lists).some((list) =>
+      [...list.all()].some(({ definition }) => key in definition),
+    )
+  }
+
+  /** @param allowsNewRules default: as the feature level says */
+  rulesOf({ name, shape }: Queue, allowsNewRules: boolean = this.#level.allowsNewRules): EffectiveRules {
     const declaration = declarationOf(shape)
-    const match = this.#match(declaration.type, name)
-    let rules = match.rules.get(shape)
+    const match = this.#match(declaration.type, name, allowsNewRules)
+    const shared = match.rules[Number(allowsNewRules)] as WeakMap<QueueShape, EffectiveRules>
+    let rules = shared.get(shape)
     if (!rules) {
-      rules = new EffectiveRules(declaration, match.applied)
-      match.rules.set(shape, rules)
+      rules = new EffectiveRules(declaration, match.applied, { allowsNewRules })
+      shared.set(shape, rules)
       const settings = [...inertSettings(declaration.arguments, 'x-'), ...rules.conflicts()]
       if (settings.length > 0)
         this.#log.warn({ vhost: shape.space, queue: name, settings }, 'some queue settings have no effect')
     }
-    return rules.jms && isLastQueue(name, rules.jms)
-      ? new EffectiveRules(declaration, match.applied, true)
+    return isLastQueue(name, rules.jms)
+      ? new EffectiveRules(declaration, match.applied, { allowsNewRules, isLast: true })
       : rules
   }
 
@@ -59,16 +70,22 @@ export class RuleBook {
     return applied
   }
 
-  #match(target: PolicyTarget, name: string): Match {
-    const user = this.lists.policy.match(target, name)
-    const operator = this.lists.operatorPolicy.match(target, name)
+  #match(target: PolicyTarget, name: string, allowsNewRules = true): Match {
+    const { operatorPolicy, policy } = this.lists
+    const find = (list: PolicyList): Policy | undefined => {
+      // in 0.12.0, a policy with a key of JMS matches no quorum queue
+      for (const each of list.matches(target, name))
+        if (allowsNewRules || target !== 'quorum' || !hasJmsSetting(each.definition)) return each
+      return undefined
+    }
+    const [user, operator] = [find(policy), find(operatorPolicy)]
     const matches = this.#matches.get(user?.name) ?? new Map<string | undefined, Match>()
     let match = matches.get(operator?.name)
     if (!match) {
       const definition = merged(user?.definition ?? NO_FIELDS, operator?.definition ?? NO_FIELDS)
       match = {
         applied: { policy: user?.name, operatorPolicy: operator?.name, definition },
-        rules: new WeakMap(),
+        rules: [new WeakMap(), new WeakMap()],
       }
       this.#matches.set(user?.name, matches.set(operator?.name, match))
     }

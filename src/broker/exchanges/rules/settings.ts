@@ -24,6 +24,7 @@ const LOCATOR = oneOf(
   'invalid_queue_locator_arg',
 )
 const UNRESERVED = text((name) => !/^amq\.|[\r\n]/.test(name) && !OWN_QUEUE.test(name), 'invalid_queue_name')
+const NOT_ITSELF = text((name) => name !== '{queue}', 'invalid_queue_name')
 const QUEUES = ['classic', 'quorum'] as const
 
 /** The settings of RabbitMQ 4.2, and those for JMS, by their policy key. A queue argument has the prefix `x-`. */
@@ -62,17 +63,18 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     },
     'jms-interest': { check: () => undefined, types: ['classic'], isLoose: true },
     'jms-dead-letter-queue': {
-      check: (value) => NAME(value) ?? UNRESERVED(value),
-      types: ['classic'],
+      check: (value) => NAME(value) ?? UNRESERVED(value) ?? NOT_ITSELF(value),
+      types: QUEUES,
       policy: 'user',
       isLoose: true,
     },
     'jms-delivery-limit': {
       check: (value) => integer(value === -1 ? -1 : 1)(value),
-      types: ['classic'],
+      types: QUEUES,
       policy: 'operator',
       isLoose: true,
     },
+    'jms-priorities': { check: FLAG, types: QUEUES, policy: 'user', isLoose: true },
     'alternate-exchange': { check: NAME, policy: 'user', isPolicyOnly: true },
     'queue-mode': {
       check: oneOf(['default', 'lazy'], `"unsupported queue mode '%'"`),

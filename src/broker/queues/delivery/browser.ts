@@ -1,12 +1,13 @@
 import type { Queue } from '../model/queue.ts'
 import type { Receiver } from '../model/receiver.ts'
+import { NO_ID } from '../model/runs.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { expiryOf } from './expiry.ts'
-import type { QueueCursor } from './queue-cursor.ts'
+import { firstCursor, type QueueCursor } from './queue-cursor.ts'
 
 const ignore = (): void => undefined
 
-/** Shows each ready message of a queue to a receiver at most once, and acquires none. */
+/** Shows each message of a queue to a receiver at most once, also those that consumers hold. It acquires none. */
 export class Browser {
   readonly #parts: DeliveryParts
   readonly #queue: Queue
@@ -22,18 +23,19 @@ export class Browser {
     this.#receiver = receiver
   }
 
-  headOf(cursor: QueueCursor): number {
-    return cursor.nextFrom(this.#positions.get(cursor) ?? 0)
+  readonly headOf = (cursor: QueueCursor): number => {
+    const id = this.#positions.get(cursor) ?? 0
+    if (id >= cursor.position) return cursor.nextFrom(id)
+    this.#parts.edits.completeRemovals(cursor.list)
+    return cursor.list.runsFrom(id, 1)[0] ?? NO_ID
   }
 
   /** Looks at one message. @returns false if there is no work now */
   step(nowMs: number): boolean {
     if (this.isCancelled || this.#receiver.credit <= 0) return false
-    for (const cursor of this.#cursors) {
-      const id = this.headOf(cursor)
-      if (id < this.#parts.journal.readableEnd) return this.#show(cursor, id, nowMs)
-    }
-    return false
+    const { journal, rulesOf } = this.#parts
+    const cursor = firstCursor(this.#cursors, rulesOf(this.#queue), this.headOf, journal.readableEnd)
+    return cursor !== undefined && this.#show(cursor, this.headOf(cursor), nowMs)
   }
 
   #show(cursor: QueueCursor, id: number, nowMs: number): boolean {
@@ -54,6 +56,7 @@ export class Browser {
         returnCount: cursor.list.returns?.get(id) ?? 0,
         ack: ignore,
         release: ignore,
+        requeue: ignore,
         reject: ignore,
       })
     return true

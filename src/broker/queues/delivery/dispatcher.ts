@@ -8,6 +8,7 @@ import type { Browser } from './browser.ts'
 import { Consumers } from './consumers.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { expiryOf, mayExpire } from './expiry.ts'
+import type { Group } from './groups.ts'
 import { Lease, type Outcome } from './lease.ts'
 import { QueueCursor } from './queue-cursor.ts'
 import { Removals } from './removals.ts'
@@ -58,6 +59,20 @@ export class Dispatcher {
 
   get unackedCount(): number {
     return this.#deliveredCount + this.#removals.count
+  }
+
+  get heldDeadLetters(): Readonly<Removals['held']> {
+    return this.#removals.held
+  }
+
+  /** Whether consumers have unacknowledged messages. */
+  get hasDelivered(): boolean {
+    return this.#deliveredCount > 0
+  }
+
+  /** Whether the lists have all that must be remembered. */
+  get mayClose(): boolean {
+    return this.unackedCount === 0 && !this.cursors.some(({ hasRequeued }) => hasRequeued)
   }
 
   get hasReaders(): boolean {
@@ -146,6 +161,7 @@ export class Dispatcher {
       this.#removals.remove(lease)
     } else if (outcome === 'rejected') this.#removals.kill(lease, 'rejected')
     else this.#release(lease, outcome)
+    if (lease.group) this.#selection?.groups.settled(lease.group)
   }
 
   /** Removes the ready messages. @returns their number */
@@ -184,16 +200,20 @@ export class Dispatcher {
   }
 
   #release(lease: Lease, outcome: Outcome): void {
-    const isCounted = outcome === 'returned'
-    const { agenda, edits, rulesOf } = this.#parts
-    const { bytes, cursor, id, returnCount } = lease
-    const { countsReturns, flagsOnlyReturns, returnsMax } = rulesOf(this.queue)
-    if (isCounted && countsReturns) edits.setReturns(this.queue, cursor.list, id, returnCount + 1)
-    else if (outcome === 'flagged' && flagsOnlyReturns && !cursor.list.returns?.has(id))
+    const isCounted = outcome === 'returned' || outcome === 'requeued'
+    const { agenda, edits, journal, rulesOf } = this.#parts
+    const { bytes, cursor, deadLetters, id, returnCount } = lease
+    const rules = rulesOf(this.queue)
+    const { returnsMax } = rules.hasOwnReturnsMax ? rules : (deadLetters ?? rules)
+    if (isCounted && (rules.countsReturns || deadLetters))
+      edits.setReturns(this.queue, cursor.list, id, returnCount + 1)
+    else if (outcome === 'flagged' && rules.flagsOnlyReturns && !cursor.list.returns?.has(id))
       edits.setReturns(this.queue, cursor.list, id, 0)
     if (isCounted && returnCount >= returnsMax) this.#removals.kill(lease, 'returned')
     else {
-      cursor.release(id, bytes)
+      // selectors and groups rely on the order of the ids
+      const isAtBack = outcome === 'requeued' && rules.requeuesAtBack && !this.#selection
+      cursor.release(id, bytes, isAtBack ? journal.messages.queue.nextOffset : undefined)
       this.#selection?.released(cursor, id)
     }
     agenda.wake(this.queue)
@@ -202,9 +222,8 @@ export class Dispatcher {
   #isDry(receiver: Receiver, end: number): boolean {
     const browser = this.browsers?.get(receiver)
     if (!browser && !this.consumers.isActive(receiver)) return true
-    return this.cursors.every(
-      (cursor) => cursor.head >= end || (browser?.headOf(cursor) ?? this.#headOf(cursor, receiver)) >= end,
-    )
+    if (browser) return this.cursors.every((cursor) => browser.headOf(cursor) >= end)
+    return this.cursors.every((cursor) => cursor.head >= end || this.#headOf(cursor, receiver) >= end)
   }
 
   /** Whether a message can be read that no consumer has looked at. */
@@ -219,19 +238,25 @@ export class Dispatcher {
   }
 
   /** The cursor with the oldest message that can be read. */
-  get #oldest(): QueueCursor | undefined {
+  #oldestFor(consumer: Receiver | undefined): QueueCursor | undefined {
     let oldest: QueueCursor | undefined
-    for (const cursor of this.cursors)
-      if (cursor.head < (oldest?.head ?? this.#parts.journal.readableEnd)) oldest = cursor
+    let end = this.#parts.journal.readableEnd
+    for (const cursor of this.cursors) {
+      const head = this.#headOf(cursor, consumer)
+      if (head >= end) continue
+      oldest = cursor
+      end = head
+    }
     return oldest
   }
 
   #nextCursor(
-    { overtakesMax, servesOnArrival }: QueueRules,
+    { ignoresPriority, overtakesMax, servesOnArrival }: QueueRules,
     consumer: Receiver | undefined,
   ): QueueCursor | undefined {
+    if (ignoresPriority) return this.#oldestFor(consumer)
     if (servesOnArrival && consumer && this.#isFlowing && !this.#selection && this.cursors.length > 1) {
-      const oldest = this.#oldest
+      const oldest = this.#oldestFor(consumer)
       if (oldest && oldest.head >= oldest.position) return oldest
     }
     let highest: QueueCursor | undefined
@@ -272,12 +297,19 @@ export class Dispatcher {
 
   #select(cursor: QueueCursor, next: Receiver, message: QueueMessage): void {
     const group = this.consumers.grouper?.groupOf?.(message) ?? 0
-    if (group !== 0 || next.accepts) this.#selection ??= new Selection(this.consumers)
+    if (!this.#selection && (group !== 0 || next.accepts)) {
+      // the next step begins again, because a selection reads requeued messages at their original place
+      this.#selection = new Selection(this.consumers)
+      return
+    }
     const owner = this.#selection?.ownerOf(cursor, group, message)
     // this saves the other consumers a look
     const consumer = owner && this.#awaits(owner, cursor, message.id) ? owner : next
-    if (this.#selection?.admits(cursor, consumer, message, group, owner) ?? true)
-      this.#deliver(cursor, consumer, message)
+    const selection = this.#selection
+    const isAdmitted = selection?.admits(cursor, consumer, message, group, owner) ?? true
+    const assigned = isAdmitted && group !== 0 ? selection?.assign(group, consumer) : undefined
+    selection?.pass(cursor, consumer, message.id)
+    if (isAdmitted) this.#deliver(cursor, consumer, message, assigned)
   }
 
   /** Whether this message would be the next one in the consumer's own turn. */
@@ -289,9 +321,11 @@ export class Dispatcher {
     )
   }
 
-  #deliver(cursor: QueueCursor, consumer: Receiver | undefined, message: QueueMessage): void {
+  #deliver(cursor: QueueCursor, consumer: Receiver | undefined, message: QueueMessage, group?: Group): void {
     const { totals } = this.#parts
     const lease = new Lease(this, cursor, message.id, message.bodyBytes)
+    lease.deadLetters = consumer?.deadLetters
+    lease.group = group
     this.#deliveredCount++
     this.#overtakes = cursor === this.cursors[0] ? this.#overtakes + 1 : 0
     this.queue.delivered++

@@ -204,7 +204,9 @@ export class Dispatchers {
     dispatcher.reportDry()
     if (steps < stepsMax && !queue.isDeleted && !dispatcher.hasReaders && !dispatcher.browsers?.size) {
       this.#closeIfIdle(dispatcher, nowMs)
-      this.#deleteIfUnused(queue, nowMs)
+      // the visit after the last acknowledgement starts the time
+      if (dispatcher.hasDelivered && this.#parts.rulesOf(queue).isUsedWhileHeld) this.#usedMs.delete(queue)
+      else this.#deleteIfUnused(queue, nowMs)
     }
     return steps
   }
@@ -237,7 +239,7 @@ export class Dispatchers {
   #closeIfIdle(dispatcher: Dispatcher, nowMs: number): void {
     const leftMs = dispatcher.usedMs + LINGER_MS - nowMs
     if (leftMs > 0) this.#parts.agenda.wakeWithin(dispatcher.queue, leftMs)
-    else if (dispatcher.unackedCount === 0) {
+    else if (dispatcher.mayClose) {
       dispatcher.close()
       this.#all.delete(dispatcher.queue)
     }

@@ -8,7 +8,8 @@ export function expiryOf(rules: QueueRules, cursor: QueueCursor, message: QueueM
   const { id, storedMs, ttlMs } = message
   if (rules.expires === false || (id < cursor.deliveredEnd && rules.keepsDelivered?.(message)))
     return Number.POSITIVE_INFINITY
-  return storedMs + (ttlMs < 0 ? rules.ttlMs : Math.min(ttlMs, rules.ttlMs))
+  const queueMs = cursor.list.ttlAt(id) ?? rules.ttlMs
+  return storedMs + (ttlMs < 0 ? queueMs : Math.min(ttlMs, queueMs))
 }
 
 /** Whether messages can leave a list without a consumer. */
@@ -21,5 +22,5 @@ export function mayOverflow({ bytesMax, countMax, overflow }: QueueRules): boole
 }
 
 export function mayExpire({ expires, ttlMs }: QueueRules, list: MessageList): boolean {
-  return expires !== false && (list.mayExpire || Number.isFinite(ttlMs))
+  return expires !== false && (list.mayExpire || list.hasKeptTtl || Number.isFinite(ttlMs))
 }

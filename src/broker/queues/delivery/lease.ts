@@ -1,8 +1,9 @@
 import type { DeathReason } from '../model/queue-rules.ts'
-import type { Delivery } from '../model/receiver.ts'
+import type { Delivery, Receiver } from '../model/receiver.ts'
+import type { Group } from './groups.ts'
 import type { QueueCursor } from './queue-cursor.ts'
 
-export type Outcome = 'acked' | 'released' | 'flagged' | 'returned' | 'rejected'
+export type Outcome = 'acked' | 'released' | 'flagged' | 'returned' | 'requeued' | 'rejected'
 
 interface Lender {
   settle(lease: Lease, outcome: Outcome): void
@@ -15,6 +16,11 @@ export class Lease implements Delivery {
   readonly bytes: number
   readonly isRedelivered: boolean
   readonly returnCount: number
+  /** Those of its consumer. */
+  deadLetters: Receiver['deadLetters']
+  group: Group | undefined
+  /** See `Delivery.reject`. */
+  cause: string | undefined
   #lender: Lender | undefined
 
   /** Acquires the message. */
@@ -37,7 +43,12 @@ export class Lease implements Delivery {
     else this.#settle(isFlagged ? 'flagged' : 'released')
   }
 
-  reject(): void {
+  requeue(): void {
+    this.#settle('requeued')
+  }
+
+  reject(cause?: string): void {
+    this.cause ??= cause
     this.#settle('rejected')
   }
 
@@ -51,4 +62,6 @@ export class Lease implements Delivery {
 export interface Death {
   readonly lease: Lease
   readonly reason: DeathReason
+  /** Whether its dead letter has been refused before. */
+  readonly isHeld?: true
 }

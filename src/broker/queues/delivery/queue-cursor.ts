@@ -6,6 +6,7 @@ import type { QueueRules } from '../model/queue-rules.ts'
 import { redeliveriesOf } from '../model/receiver.ts'
 import { NO_ID, type Runs, unionOf, without } from '../model/runs.ts'
 import { Cursor, RUNS_AHEAD, SKIPPED_MAX } from './cursor.ts'
+import { Requeued } from './requeued.ts'
 
 /** How many messages a mark is ahead. A crash flags them as redelivered, so it grows only when consumers wait for it. */
 const [LEAD_MIN, LEAD_MAX] = [32, 8192]
@@ -22,9 +23,10 @@ export class QueueCursor {
   readonly #flagsOnlyReturns: boolean
   /** The messages that no consumer has looked at. */
   readonly #fresh: Cursor
-  /** The ready messages below the position. No id is in both. */
+  /** The ready messages below the position. No id is in two of them. */
   #released: IdBits | undefined
   #skipped: IdBits | undefined
+  #requeued: Requeued | undefined
   /** A part of the list beyond the position, for browsers. */
   #far: { readonly from: number; readonly runs: Runs } | undefined
   #lead = LEAD_MIN
@@ -48,7 +50,14 @@ export class QueueCursor {
 
   /** The id of the first ready message, or `NO_ID`. */
   get head(): number {
-    return this.readyCount === this.#fresh.readyCount ? this.#fresh.head : this.nextFrom(0)
+    if (this.readyCount === this.#fresh.readyCount) return this.#fresh.head
+    const first = this.#inPlaceFrom(0)
+    return this.#requeued?.headBefore(first) ?? first
+  }
+
+  /** Whether the order of the ready messages would be lost with this cursor. */
+  get hasRequeued(): boolean {
+    return this.#requeued !== undefined
   }
 
   /** No message from this id on has been delivered. */
@@ -65,7 +74,7 @@ export class QueueCursor {
   nextFrom(id: number): number {
     const { head, position } = this.#fresh
     if (id >= position) return id <= head ? head : this.#farFrom(id)
-    return Math.min(this.#released?.nextFrom(id) ?? NO_ID, this.#skipped?.nextFrom(id) ?? NO_ID, head)
+    return Math.min(this.#inPlaceFrom(id), this.#requeued?.ids.nextFrom(id) ?? NO_ID)
   }
 
   isReady(id: number): boolean {
@@ -74,8 +83,8 @@ export class QueueCursor {
 
   /** For a ready message. */
   isRedelivered(id: number): boolean {
-    if (id < this.#earlierEnd) return true
-    return (this.#flagsOnlyReturns ? this.list.returns?.has(id) : this.#released?.has(id)) === true
+    if (id < this.#earlierEnd || this.list.returns?.has(id)) return true
+    return !this.#flagsOnlyReturns && this.#released?.has(id) === true
   }
 
   /** For a ready message. */
@@ -98,7 +107,8 @@ export class QueueCursor {
 
   /** The ready ids below the position. */
   passedRuns(): Runs {
-    return unionOf(this.#released?.runs() ?? [], this.#skipped?.runs() ?? [])
+    const sets = [this.#released, this.#skipped, this.#requeued?.ids]
+    return sets.reduce((all: Runs, ids) => unionOf(all, ids?.runs() ?? []), [])
   }
 
   /** The ids of the list that are acquired, and that `lastMark` does not flag. */
@@ -119,7 +129,9 @@ export class QueueCursor {
   /** @param id a ready one below the position, or the first one from there on */
   acquire(id: number, bytes: number): void {
     if (id >= this.position) this.#advance()
-    else if (!this.#released?.delete(id)) this.#skipped?.delete(id)
+    else if (this.#requeued?.ids.delete(id)) {
+      if (this.#requeued.ids.count === 0) this.#requeued = undefined
+    } else if (!this.#released?.delete(id)) this.#skipped?.delete(id)
     this.readyBytes = --this.readyCount === 0 ? 0 : Math.max(this.readyBytes - bytes, 0)
   }
 
@@ -131,9 +143,15 @@ export class QueueCursor {
     this.#skipped.add(id)
   }
 
-  release(id: number, bytes: number): void {
-    this.#released ??= new IdBits()
-    this.#released.add(id)
+  /** @param end it waits behind the messages below this id. Default: it returns to its place */
+  release(id: number, bytes: number, end?: number): void {
+    if (end === undefined) {
+      this.#released ??= new IdBits()
+      this.#released.add(id)
+    } else {
+      this.#requeued ??= new Requeued()
+      this.#requeued.add(id, end)
+    }
     this.readyCount++
     this.readyBytes += bytes
   }
@@ -143,6 +161,7 @@ export class QueueCursor {
     this.#fresh.purged()
     this.#released = undefined
     this.#skipped = undefined
+    this.#requeued = undefined
     this.#far = undefined
     this.readyCount = 0
     this.#markedCount = 0
@@ -169,6 +188,15 @@ export class QueueCursor {
     }
   }
 
+  /** Like `nextFrom` for an id below the position, without the requeued messages. */
+  #inPlaceFrom(id: number): number {
+    return Math.min(
+      this.#released?.nextFrom(id) ?? NO_ID,
+      this.#skipped?.nextFrom(id) ?? NO_ID,
+      this.#fresh.head,
+    )
+  }
+
   #advance(): void {
     if (this.#markedCount > 0) this.#markedCount--
     this.#fresh.take()
@@ -181,4 +209,22 @@ export class QueueCursor {
     const at = firstIndex(0, runs.length, (index) => (runs[index] as number) > id)
     return at % 2 === 1 ? id : (runs[at] ?? NO_ID)
   }
+}
+
+/**
+ * The cursor whose head a browser shows first.
+ * @param cursors the highest level first
+ * @param end heads from this id on do not count
+ */
+export function firstCursor(
+  cursors: readonly QueueCursor[],
+  { ignoresPriority }: QueueRules,
+  headOf: (cursor: QueueCursor) => number,
+  end: number,
+): QueueCursor | undefined {
+  if (!ignoresPriority) return cursors.find((cursor) => headOf(cursor) < end)
+  return cursors.reduce<QueueCursor | undefined>(
+    (first, cursor) => (headOf(cursor) < (first ? headOf(first) : end) ? cursor : first),
+    undefined,
+  )
 }

@@ -3,9 +3,10 @@ import { STEPS_PER_READING } from '../../../base/work-slices.ts'
 import type { Queue } from '../model/queue.ts'
 import type { QueueStatus } from '../model/queue-counts.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
+import type { QueueRules } from '../model/queue-rules.ts'
 import { NO_ID } from '../model/runs.ts'
 import type { Dispatcher } from './dispatcher.ts'
-import type { QueueCursor } from './queue-cursor.ts'
+import { firstCursor, type QueueCursor } from './queue-cursor.ts'
 
 export interface BrowseRequest {
   readonly skip: number
@@ -20,6 +21,12 @@ export interface BrowsedMessage {
   readonly isRedelivered: boolean
 }
 
+interface BrowseParts {
+  readonly rules: QueueRules
+  readonly slices: WorkSlices
+  read(id: number): Promise<QueueMessage | undefined>
+}
+
 export function statusOf(queue: Queue, dispatcher: Dispatcher | undefined): QueueStatus {
   let [count, bytes] = [0, 0]
   for (const list of queue.lists()) {
@@ -32,6 +39,7 @@ export function statusOf(queue: Queue, dispatcher: Dispatcher | undefined): Queu
     readyBytes,
     unacked: dispatcher?.unackedCount ?? 0,
     unackedBytes: Math.max(bytes - readyBytes, 0),
+    deadLettersHeld: dispatcher?.heldDeadLetters.count ?? 0,
     consumers: dispatcher?.consumers.count ?? 0,
     published: queue.published,
     delivered: queue.delivered,
@@ -43,14 +51,11 @@ export function statusOf(queue: Queue, dispatcher: Dispatcher | undefined): Queu
 export async function browse(
   cursors: readonly QueueCursor[],
   { bytesMax, countMax, skip }: BrowseRequest,
-  {
-    read,
-    slices,
-  }: { readonly read: (id: number) => Promise<QueueMessage | undefined>; readonly slices: WorkSlices },
+  { read, rules, slices }: BrowseParts,
 ): Promise<BrowsedMessage[]> {
   const found: BrowsedMessage[] = []
   let [passed, bytes] = [0, 0]
-  for (const { id, isRedelivered } of readyOf(cursors)) {
+  for (const { id, isRedelivered } of readyOf(cursors, rules)) {
     if (found.length >= countMax || bytes >= bytesMax) break
     if (slices.isDue(passed < skip ? 1 / 64 : STEPS_PER_READING)) await slices.pause()
     if (passed++ < skip) continue
@@ -61,8 +66,17 @@ export async function browse(
   return found
 }
 
-function* readyOf(cursors: readonly QueueCursor[]): Generator<Omit<BrowsedMessage, 'message'>> {
-  for (const cursor of cursors)
-    for (let id = cursor.nextFrom(0); id !== NO_ID; id = cursor.nextFrom(id + 1))
-      yield { id, isRedelivered: cursor.isRedelivered(id) }
+function* readyOf(
+  cursors: readonly QueueCursor[],
+  rules: QueueRules,
+): Generator<Omit<BrowsedMessage, 'message'>> {
+  const positions = new Map<QueueCursor, number>()
+  const headOf = (cursor: QueueCursor): number => cursor.nextFrom(positions.get(cursor) ?? 0)
+  for (;;) {
+    const cursor = firstCursor(cursors, rules, headOf, NO_ID)
+    if (!cursor) return
+    const id = headOf(cursor)
+    positions.set(cursor, id + 1)
+    yield { id, isRedelivered: cursor.isRedelivered(id) }
+  }
 }

@@ -11,6 +11,8 @@ const RETRY_MS = 1000
 
 /** Removes messages from one queue. A dead one stays until its dead letter is in the same entry of the journal. */
 export class Removals {
+  /** The messages whose dead letters were refused. */
+  readonly held: { count: number; bytes: number } = { count: 0, bytes: 0 }
   readonly #parts: DeliveryParts
   readonly #queue: Queue
   /** Those from `#dueAt` on wait for `continue`. */
@@ -52,9 +54,9 @@ export class Removals {
 
   /** @param message given if it was just read */
   kill(lease: Lease, reason: DeathReason, message?: QueueMessage): void {
-    const { agenda, rulesOf, totals } = this.#parts
+    const { agenda, totals } = this.#parts
     totals.deaths[reason]++
-    if (!rulesOf(this.#queue).hasDeadLetters) this.remove(lease)
+    if (!this.#needsLetter(lease)) this.remove(lease)
     else if (message) this.#publish({ lease, reason }, message)
     else if (this.#due.push({ lease, reason }) === 1) agenda.wake(this.#queue)
   }
@@ -68,18 +70,32 @@ export class Removals {
       this.#due = this.#due.slice(this.#dueAt)
       this.#dueAt = 0
     }
+    if (death.isHeld) this.#countHeld(death.lease, -1)
     if (message === 'lost') this.lose(death.lease)
     else this.#publish(death, message)
     return true
   }
 
-  #publish(death: Death, message: QueueMessage): void {
-    const { deadLetter, rulesOf, scope, source } = this.#parts
-    if (!rulesOf(this.#queue).hasDeadLetters || deadLetter(this.#queue, message, death.reason))
-      this.remove(death.lease)
-    // each attempt reads all of them
-    else if (this.#refused.push(death) === 1) scope.after(Math.max(RETRY_MS, this.count), () => this.#retry())
+  #needsLetter({ deadLetters }: Lease): boolean {
+    return deadLetters !== undefined || this.#parts.rulesOf(this.#queue).hasDeadLetters
+  }
+
+  #publish({ lease, reason }: Death, message: QueueMessage): void {
+    const { deadLetter, scope, source } = this.#parts
+    if (!this.#needsLetter(lease) || deadLetter(this.#queue, message, { reason, cause: lease.cause }))
+      this.remove(lease)
+    else {
+      this.#countHeld(lease, 1)
+      // each attempt reads all of them
+      if (this.#refused.push({ lease, reason, isHeld: true }) === 1)
+        scope.after(Math.max(RETRY_MS, this.count), () => this.#retry())
+    }
     source.forget()
+  }
+
+  #countHeld({ bytes }: Lease, sign: number): void {
+    this.held.count += sign
+    this.held.bytes += sign * bytes
   }
 
   #retry(): void {

@@ -7,8 +7,8 @@ export class Scan {
   #position = 0
   /** Ids below the position that need another look. Others may have taken them since. */
   readonly #again = new IdBits()
-  /** The buckets of those that `repeat` got with one. */
-  readonly #buckets = new Map<number, number>()
+  /** The groups of those that `repeat` got with one. */
+  readonly #groups = new Map<number, number>()
 
   constructor(cursor: QueueCursor) {
     this.#cursor = cursor
@@ -19,20 +19,20 @@ export class Scan {
     return this.#again.count > 0 ? this.#again.nextFrom(0) : this.#cursor.nextFrom(this.#position)
   }
 
-  repeat(id: number, bucket = 0): void {
+  repeat(id: number, group = 0): void {
     if (id >= this.#position) return
     this.#again.add(id)
-    if (bucket > 0) this.#buckets.set(id, bucket)
+    if (group > 0) this.#groups.set(id, group)
   }
 
-  /** Moves past the head. @returns the bucket that `repeat` got with it, or 0 */
+  /** Moves past the head. @returns the group that `repeat` got with it, or 0 */
   pass(id: number): number {
     if (!this.#again.delete(id)) {
       this.#position = id + 1
       return 0
     }
-    const bucket = this.#buckets.get(id) ?? 0
-    this.#buckets.delete(id)
-    return bucket
+    const group = this.#groups.get(id) ?? 0
+    this.#groups.delete(id)
+    return group
   }
 }

@@ -8,8 +8,9 @@
 //     CUT         queue id, level, first removed id
 //     RETURNS     queue id, level, id, count
 //     DEFINITION  kind, text
+//     TTLS        queue id, level, count, (end, ttlMs + 1 or 0 for none)*      needs the feature `queue-rules`
 import { malformed, Packer, type Unpacker } from '../model/packing.ts'
-import { LIFETIMES, type MessageList, type Queue, type QueueShape } from '../model/queue.ts'
+import { type KeptTtl, LIFETIMES, type MessageList, type Queue, type QueueShape } from '../model/queue.ts'
 import type { Definitions } from '../model/queue-owner.ts'
 import type { QueueState } from '../model/queue-state.ts'
 import type { Runs } from '../model/runs.ts'
@@ -23,6 +24,7 @@ const Kind = {
   CUT: 6,
   RETURNS: 7,
   DEFINITION: 8,
+  TTLS: 9,
 } as const
 
 /** Collects the changes of one entry. */
@@ -71,6 +73,11 @@ export class Changes {
 
   returns(queue: Queue, list: MessageList, id: number, count: number): void {
     this.#about(Kind.RETURNS, queue, list).number(id).number(count)
+  }
+
+  ttls(queue: Queue, list: MessageList, ttls: readonly KeptTtl[]): void {
+    this.#about(Kind.TTLS, queue, list).number(ttls.length)
+    for (const { end, ttlMs } of ttls) this.#out.number(end).number(Number.isFinite(ttlMs) ? ttlMs + 1 : 0)
   }
 
   definition(kind: number, text: string): void {
@@ -125,6 +132,7 @@ export function applyChanges(
 function applyToList(kind: number, input: Unpacker, list: MessageList): void {
   if (kind === Kind.CUT) list.cut(input.number())
   else if (kind === Kind.RETURNS) list.setReturns(input.number(), input.number())
+  else if (kind === Kind.TTLS) list.ttls = readTtls(input)
   else if (kind === Kind.LIST) {
     list.bytes = input.number()
     list.mark = input.number()
@@ -132,6 +140,13 @@ function applyToList(kind: number, input: Unpacker, list: MessageList): void {
     list.add(input.runs())
     list.remove(input.runs())
   } else throw malformed()
+}
+
+function readTtls(input: Unpacker): KeptTtl[] {
+  const ttls: KeptTtl[] = []
+  for (let left = input.number(); left > 0; left--)
+    ttls.push({ end: input.number(), ttlMs: (input.number() || Number.POSITIVE_INFINITY) - 1 })
+  return ttls
 }
 
 function known<Value>(value: Value | undefined): Value {

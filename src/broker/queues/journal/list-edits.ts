@@ -1,5 +1,5 @@
 import type { Charge } from '../../../base/heap-budget.ts'
-import type { MessageList, Queue } from '../model/queue.ts'
+import type { KeptTtl, MessageList, Queue } from '../model/queue.ts'
 import type { QueueMessage } from '../model/queue-message.ts'
 import { pushRun, type Runs, runsOf } from '../model/runs.ts'
 import type { JournalWriter } from './journal-writer.ts'
@@ -62,6 +62,13 @@ export class ListEdits {
     this.#journal.open(false).returns(queue, list, id, count)
   }
 
+  /** See `QueueEngine.keepTtls`. */
+  keepTtl(queue: Queue, list: MessageList, kept: KeptTtl): void {
+    list.ttls = list.ttlsWith(kept)
+    this.#journal.open().ttls(queue, list, list.ttls)
+    this.charge(list)
+  }
+
   /** Lets the open entry have the fields of a list. */
   touch(queue: Queue, list: MessageList, isUrgent: boolean): Edit {
     this.#journal.open(isUrgent)
@@ -73,7 +80,12 @@ export class ListEdits {
     return edit
   }
 
-  /** Completes the removals from a list now. */
+  /** After this, a list has no removed id. */
+  completeRemovals(list: MessageList): void {
+    if (this.#edits.get(list)?.removed.length) this.write(list)
+  }
+
+  /** Writes the change of a list now, and completes its removals. */
   write(list: MessageList): void {
     const edit = this.#edits.get(list)
     if (!edit || edit.queue.isDeleted) return

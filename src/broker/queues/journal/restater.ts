@@ -102,6 +102,7 @@ function* restatingList(changes: Changes, queue: Queue, list: MessageList, end: 
     changes.list(queue, list, runs, [])
     from = runs.length < 2 * RUNS_PER_CHANGE ? end : (runs.at(-1) as number)
   }
+  if (list.ttls && !queue.isDeleted) changes.ttls(queue, list, list.ttls)
   for (const [id, count] of list.returns ?? []) {
     if (queue.isDeleted) return
     changes.returns(queue, list, id, count)

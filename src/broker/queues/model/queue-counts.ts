@@ -7,6 +7,8 @@ export interface QueueStatus {
   /** Includes the dead letters that could not be published yet. */
   readonly unacked: number
   readonly unackedBytes: number
+  /** The part of `unacked` whose dead letters were refused. */
+  readonly deadLettersHeld: number
   readonly consumers: number
   /** Since this broker began to serve. */
   readonly published: number

@@ -1,6 +1,6 @@
 import type { Queue } from './queue.ts'
 import type { QueueMessage } from './queue-message.ts'
-import { type DeathReason, PLAIN_RULES, type QueueRules } from './queue-rules.ts'
+import { type DeathFacts, PLAIN_RULES, type QueueRules } from './queue-rules.ts'
 
 /** The layer above the engine, which gives a meaning to `QueueShape.details`. */
 export interface QueueOwner {
@@ -9,7 +9,7 @@ export interface QueueOwner {
    * Publishes a message that has died.
    * @returns false if the queue must keep it for another attempt. A thrown MqError means the same
    */
-  deadLetter(queue: Queue, message: QueueMessage, reason: DeathReason): boolean
+  deadLetter(queue: Queue, message: QueueMessage, death: DeathFacts): boolean
 }
 
 const SHELF_RULES: QueueRules = { ...PLAIN_RULES, expires: false }

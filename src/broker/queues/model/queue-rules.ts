@@ -2,6 +2,7 @@ import type { QueueMessage } from './queue-message.ts'
 
 /** How the engine treats the messages of a queue. Queues with equal rules should share the object. */
 export interface QueueRules {
+  /** See `QueueEngine.keepTtls` for a change. */
   readonly ttlMs: number
   /** False: no time to live applies, not even that of a message. */
   readonly expires?: boolean
@@ -9,6 +10,8 @@ export interface QueueRules {
   keepsDelivered?(message: QueueMessage): boolean
   /** The queue is deleted after this time without a consumer, a `take` or a `touch`. */
   readonly unusedMsMax: number
+  /** Whether an unacknowledged message counts as a use too. */
+  readonly isUsedWhileHeld?: boolean
   /** Limits of the ready messages, and of their bodies. */
   readonly countMax: number
   readonly bytesMax: number
@@ -17,6 +20,8 @@ export interface QueueRules {
   readonly mayOvershoot: boolean
   /** Maps the priority of a message to a list, 0 to 255. Higher lists are delivered first. */
   levelOf(priority: number, lacksPriority?: boolean): number
+  /** Whether all lists deliver in the order of arrival instead. */
+  readonly ignoresPriority?: boolean
   /** After so many messages of a higher list, a waiting lower list delivers one. */
   readonly overtakesMax: number
   /** Whether a waiting consumer gets new messages in the order of their arrival, also those of one commit. */
@@ -29,6 +34,10 @@ export interface QueueRules {
   readonly flagsOnlyReturns?: boolean
   /** A message dies when it returns more often. Requires `countsReturns`. */
   readonly returnsMax: number
+  /** See `Receiver.deadLetters`. */
+  readonly hasOwnReturnsMax?: boolean
+  /** Whether a requeued message waits behind the others, so that it cannot block them. */
+  readonly requeuesAtBack?: boolean
   /** Whether messages that die are passed to `QueueOwner.deadLetter`. */
   readonly hasDeadLetters: boolean
 }
@@ -49,3 +58,10 @@ export const PLAIN_RULES: QueueRules = {
 }
 
 export type DeathReason = 'rejected' | 'expired' | 'overflow' | 'returned'
+
+/** Why a message has died. */
+export interface DeathFacts {
+  readonly reason: DeathReason
+  /** The text of the consumer that has rejected it. */
+  readonly cause?: string | undefined
+}

@@ -17,6 +17,12 @@ export interface QueueShape {
   readonly details: string
 }
 
+/** The messages below an id have entered while their queue had this time to live, unless an earlier item covers them. */
+export interface KeptTtl {
+  readonly end: number
+  readonly ttlMs: number
+}
+
 /** The unacknowledged messages of one priority of a queue. */
 export class MessageList extends IdSet {
   readonly level: number
@@ -28,6 +34,8 @@ export class MessageList extends IdSet {
   mayExpire = false
   /** By id. See `QueueRules.countsReturns`. 0: a consumer held it at a stop. */
   returns: Map<number, number> | undefined
+  /** By ascending id. */
+  ttls: readonly KeptTtl[] | undefined
   /** What `ListEdits` has counted for it in the memory budget. */
   chargedBytes = 0
 
@@ -37,7 +45,26 @@ export class MessageList extends IdSet {
   }
 
   override get memoryBytes(): number {
-    return super.memoryBytes + 48 * (this.returns?.size ?? 0)
+    return super.memoryBytes + 48 * ((this.returns?.size ?? 0) + (this.ttls?.length ?? 0))
+  }
+
+  /** Whether an earlier time to live of the queue lets a message expire. */
+  get hasKeptTtl(): boolean {
+    return this.ttls?.some(({ ttlMs }) => Number.isFinite(ttlMs)) === true
+  }
+
+  /** Undefined if the present one of the queue applies. */
+  ttlAt(id: number): number | undefined {
+    if (this.ttls) for (const { end, ttlMs } of this.ttls) if (id < end) return ttlMs
+    return undefined
+  }
+
+  /** Returns `ttls` with a further item, and without those that no message needs. */
+  ttlsWith(last: KeptTtl): KeptTtl[] {
+    const all = [...(this.ttls ?? []), last]
+    return all
+      .filter(({ end }, at) => (this.runsFrom(all[at - 1]?.end ?? 0, 1)[0] ?? end) < end)
+      .filter(({ ttlMs }, at, needed) => ttlMs !== needed[at + 1]?.ttlMs)
   }
 
   /** Adds a message whose id is higher than all others. */
@@ -63,6 +90,7 @@ export class MessageList extends IdSet {
         if (returns.has(id)) this.setReturns(id, returns.get(id) as number)
     }
     if (this.returns?.size === 0) this.returns = undefined
+    if (this.count === 0) this.ttls = undefined
   }
 
   override cut(id: number): void {

@@ -1,4 +1,5 @@
 import type { QueueMessage } from './queue-message.ts'
+import type { QueueRules } from './queue-rules.ts'
 
 /** A request that names more deliveries settles them with `QueueEngine.inSlices`. */
 export const FEW_DELIVERIES = 512
@@ -12,8 +13,10 @@ export interface Delivery {
   ack(): void
   /** Returns it to its place in the queue. @param isFlagged sets `isRedelivered` despite `flagsOnlyReturns` */
   release(isCounted: boolean, isFlagged?: boolean): void
-  /** Makes it a dead letter. */
-  reject(): void
+  /** A counted release that the client has asked for. See `QueueRules.requeuesAtBack`. */
+  requeue(): void
+  /** Makes it a dead letter. @param cause the client's reason */
+  reject(cause?: string): void
 }
 
 /** How often consumers may have had a message. It changes only at a release. */
@@ -29,6 +32,11 @@ export interface Receiver {
   readonly credit: number
   /** While a queue has such consumers, only one of them gets messages. */
   readonly isExclusive?: boolean
+  /**
+   * Set if the messages that it gives up go to `QueueOwner.deadLetter` in each queue. Their returns are counted, and
+   * this limit applies unless the queue `hasOwnReturnsMax`.
+   */
+  readonly deadLetters?: Pick<QueueRules, 'returnsMax'> | undefined
   /** Other messages stay ready for other consumers. The result depends only on the arguments: see `redeliveriesOf`. */
   readonly accepts?: ((message: QueueMessage, redeliveries: number) => boolean) | undefined
   /**

@@ -9,6 +9,9 @@ import type { Holder } from './unacked.ts'
 /** The credit of a consumer that does not acknowledge. */
 const FREE_CREDIT = 65_535
 
+/** RabbitMQ's prefetch at a quorum queue if the client sets none. Each crash of a consumer counts against all that it holds. */
+const QUORUM_PREFETCH = 2000
+
 /** With the dispatcher of its queue. */
 export const CONSUMER_BYTES = 1536
 
@@ -17,7 +20,6 @@ export interface ConsumerOwner {
   readonly output: ChannelOutput
   /** For all its consumers that acknowledge. As in RabbitMQ, the others also pause while it is used up. */
   readonly credit: number
-  timeoutMsOf(queue: Queue): number
   /** @param holder undefined if the consumer does not acknowledge */
   deliver(consumerTag: string, message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void
   settled(): void
@@ -28,7 +30,7 @@ export interface ConsumerOwner {
 export class Consumer implements Receiver, Holder {
   readonly queue: Queue
   readonly priority: number
-  readonly timeoutMs: number
+  readonly ownTimeoutMs: number | undefined
   readonly subscription: Subscription
   /** 0: no limit. */
   prefetch: number
@@ -38,6 +40,7 @@ export class Consumer implements Receiver, Holder {
   readonly #isExclusive: boolean
   /** As a text, whose memory is known. */
   readonly #arguments: string
+  readonly #defaultPrefetch: number
   #heldCount = 0
 
   /** Subscribes. @throws HostError */
@@ -46,7 +49,8 @@ export class Consumer implements Receiver, Holder {
     const { 'x-priority': priority, 'x-consumer-timeout': timeoutMs } = options.arguments
     this.queue = queue
     this.priority = typeof priority === 'number' ? priority : 0
-    this.timeoutMs = typeof timeoutMs === 'number' && timeoutMs > 0 ? timeoutMs : owner.timeoutMsOf(queue)
+    this.ownTimeoutMs = typeof timeoutMs === 'number' && timeoutMs > 0 ? timeoutMs : undefined
+    this.#defaultPrefetch = session.host.queues.typeOf(queue) === 'quorum' ? QUORUM_PREFETCH : 0
     this.prefetch = options.prefetch
     this.#owner = owner
     this.#tag = tag
@@ -64,7 +68,8 @@ export class Consumer implements Receiver, Holder {
   get credit(): number {
     const owner = this.#owner
     if (owner.credit <= 0) return 0
-    const own = this.prefetch > 0 ? this.prefetch - this.#heldCount : FREE_CREDIT
+    const prefetch = this.prefetch || this.#defaultPrefetch
+    const own = prefetch > 0 ? prefetch - this.#heldCount : FREE_CREDIT
     const credit = this.#needsAck ? Math.min(own, owner.credit) : FREE_CREDIT
     return credit > 0 && owner.output.session.window.isOpen ? credit : 0
   }
@@ -76,7 +81,7 @@ export class Consumer implements Receiver, Holder {
 
   settled(): void {
     this.#owner.settled()
-    if (this.#heldCount-- === this.prefetch) this.subscription.resume()
+    if (this.#heldCount-- === (this.prefetch || this.#defaultPrefetch)) this.subscription.resume()
   }
 
   cancelled(): void {

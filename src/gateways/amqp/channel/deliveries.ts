@@ -17,7 +17,7 @@ const UNACKED_MAX = 1_000_000
 /** The consumers of a channel, and all that it delivers. */
 export class Deliveries implements ConsumerOwner {
   readonly output: ChannelOutput
-  readonly unacked = new Unacked()
+  readonly unacked: Unacked = new Unacked((holder) => this.#timeoutMsOf(holder))
   readonly consumers = new Map<string, Consumer>()
   /** The consumer of direct replies. */
   replies: { readonly tag: string; readonly address: string } | undefined
@@ -118,8 +118,9 @@ export class Deliveries implements ConsumerOwner {
     const { host, peer, window } = output.session
     const { queues } = host
     if (needsAck && !peer.chargeOf('deliveries').hasRoom) throw outOfMemory('deliveries')
-    const settled = (): void => window.hold(-1)
-    const holder = needsAck ? { queue, timeoutMs: this.timeoutMsOf(queue), settled } : undefined
+    const holder = needsAck
+      ? { queue, ownTimeoutMs: undefined, settled: (): void => window.hold(-1) }
+      : undefined
     queues.take(queue, {
       deliver: (message, delivery) => {
         output.send('basic.get-ok', {
@@ -152,20 +153,12 @@ export class Deliveries implements ConsumerOwner {
     if (this.credit === 1) this.resume()
   }
 
-  timeoutMsOf(queue: Queue): number {
-    const { host, parts } = this.output.session
-    return (
-      host.queues.consumerTimeoutMsOf(queue) ??
-      (parts.settings.amqpConsumerTimeoutMs || Number.POSITIVE_INFINITY)
-    )
-  }
-
   /** @throws HostError if an acknowledgement is late */
   checkTimeouts(): void {
     const late = !this.#isClosed && this.unacked.lateHolder(this.output.session.parts.ticks)
     if (late)
       throw unmet(
-        `delivery acknowledgement on channel ${this.output.number} timed out. Timeout value used: ${late.timeoutMs} ms. Set amqpConsumerTimeoutMs or x-consumer-timeout to change it`,
+        `delivery acknowledgement on channel ${this.output.number} timed out. Timeout value used: ${this.#timeoutMsOf(late)} ms. Set amqpConsumerTimeoutMs or x-consumer-timeout to change it`,
       )
   }
 
@@ -199,6 +192,15 @@ export class Deliveries implements ConsumerOwner {
     if (this.#settling) yield* this.#settling
     yield* forEachInSteps(this.consumers.keys(), (tag) => this.cancel(tag))
     yield* this.unacked.closing(verdict)
+  }
+
+  #timeoutMsOf({ ownTimeoutMs, queue }: Holder): number {
+    const { host, parts } = this.output.session
+    return (
+      ownTimeoutMs ??
+      host.queues.consumerTimeoutMsOf(queue) ??
+      (parts.settings.amqpConsumerTimeoutMs || Number.POSITIVE_INFINITY)
+    )
   }
 
   #notify(consumerTag: string): void {

@@ -3,13 +3,17 @@ import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { type Delivery, FEW_DELIVERIES } from '../../../broker/queues/model/receiver.ts'
 
-/** `abandon`: the broker aborts the connection, so the return does not count against a delivery limit. */
-export type Verdict = 'ack' | 'requeue' | 'reject' | 'abandon'
+/**
+ * `return`: the channel has ended, so its messages keep their places.
+ * `abandon`: the broker aborts the connection, so the return does not count against a delivery limit either.
+ */
+export type Verdict = 'ack' | 'requeue' | 'reject' | 'return' | 'abandon'
 
 /** The consumer or the `basic.get` that has received a message. */
 export interface Holder {
   readonly queue: Queue
-  readonly timeoutMs: number
+  /** Replaces the timeout of the queue. */
+  readonly ownTimeoutMs: number | undefined
   settled(): void
 }
 
@@ -30,8 +34,13 @@ export class Unacked {
   /** No tag in `#held` is smaller. */
   #tagMin = 1
   #tagMax = 0
-  /** No delivery is late before this tick. */
+  /** No delivery is late before this tick, unless a policy has lowered its timeout. */
   #checkTicks = Number.POSITIVE_INFINITY
+  readonly #timeoutMsOf: (holder: Holder) => number
+
+  constructor(timeoutMsOf: (holder: Holder) => number) {
+    this.#timeoutMsOf = timeoutMsOf
+  }
 
   get count(): number {
     return this.#held.size + this.#uncommitted.length
@@ -43,7 +52,7 @@ export class Unacked {
     this.queues.add(held.holder.queue)
     this.#held.set(held.tag, held)
     this.#tagMax = held.tag
-    this.#checkTicks = Math.min(this.#checkTicks, lateTicksOf(held))
+    this.#checkTicks = Math.min(this.#checkTicks, this.#lateTicksOf(held))
   }
 
   /**
@@ -83,13 +92,19 @@ export class Unacked {
 
   /** Returns the holder of a delivery whose time is over. */
   lateHolder(ticks: number): Holder | undefined {
-    if (ticks < this.#checkTicks) return undefined
+    const [oldest] = this.#held.values()
+    if (!oldest || ticks < Math.min(this.#checkTicks, this.#lateTicksOf(oldest))) return undefined
     this.#checkTicks = Number.POSITIVE_INFINITY
     for (const held of this.#held.values()) {
-      this.#checkTicks = Math.min(this.#checkTicks, lateTicksOf(held))
+      this.#checkTicks = Math.min(this.#checkTicks, this.#lateTicksOf(held))
       if (ticks >= this.#checkTicks) return held.holder
     }
     return undefined
+  }
+
+  /** The first tick can follow a delivery at once, so it does not count. */
+  #lateTicksOf({ holder, sinceTicks }: Held): number {
+    return sinceTicks + 1 + this.#timeoutMsOf(holder) / 1000
   }
 
   *#all(): Iterable<Held> {
@@ -122,15 +137,11 @@ export class Unacked {
   }
 }
 
-/** The first tick can follow a delivery at once, so it does not count. */
-function lateTicksOf({ holder, sinceTicks }: Held): number {
-  return sinceTicks + 1 + holder.timeoutMs / 1000
-}
-
 function apply({ delivery, holder }: Held, verdict: Verdict): void {
   // first, so that the channel decides which of its queues is woken first
   holder.settled()
   if (verdict === 'ack') delivery.ack()
   else if (verdict === 'reject') delivery.reject()
-  else delivery.release(verdict === 'requeue')
+  else if (verdict === 'requeue') delivery.requeue()
+  else delivery.release(verdict === 'return')
 }

@@ -1,5 +1,6 @@
 import { REPLY_QUEUE } from '../../../broker/exchanges/direct-replies.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
+import { CONSUMER_ARGUMENTS } from '../../../broker/exchanges/rules/queue-arguments.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { Channel } from '../channel/channel.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
@@ -20,6 +21,7 @@ export const basicMethods: Handlers = {
     const tag = method.consumerTag || `amq.ctag-${session.parts.random.bytes(16).toString('base64url')}`
     if (deliveries.consumers.has(tag) || deliveries.replies?.tag === tag)
       throw new AmqpError('NOT_ALLOWED', `attempt to reuse consumer tag '${tag}'`)
+    noteIgnored(channel, method)
     const options = { isExclusive: method.exclusive, needsAck: !method.noAck, arguments: method.arguments }
     if (name !== REPLY_QUEUE) deliveries.consume(tag, readable(channel, name), options)
     else if (method.noAck) deliveries.consumeReplies(tag)
@@ -54,6 +56,13 @@ export const basicMethods: Handlers = {
 
   'basic.recover': (channel, method) =>
     after(channel, recover(channel, method), () => channel.send('basic.recover-ok')),
+}
+
+/** RabbitMQ ignores these too. */
+function noteIgnored({ session }: Channel, method: Fields<'basic.consume'>): void {
+  const unknown = Object.keys(method.arguments).filter((name) => !CONSUMER_ARGUMENTS.includes(name))
+  for (const name of method.noLocal ? ['no-local', ...unknown] : unknown)
+    session.parts.ignored.note(`the argument ${name} of basic.consume`, { peer: session.peer.address })
 }
 
 function readable({ session }: Channel, name: string): Queue {

@@ -6,7 +6,14 @@ import { HeldLimit, HeldMessages } from './held-messages.ts'
 describe('HeldLimit', () => {
   it('is shared by consumers, and reports when it has room again', () => {
     const ignore = () => undefined
-    const delivery = { isRedelivered: false, returnCount: 0, ack: ignore, reject: ignore, release: ignore }
+    const delivery = {
+      isRedelivered: false,
+      returnCount: 0,
+      ack: ignore,
+      reject: ignore,
+      requeue: ignore,
+      release: ignore,
+    }
     let calls = 0
     const limit = new HeldLimit({ hold: ignore }, () => calls++, 3)
     const [one, other] = [new HeldMessages(limit), new HeldMessages(limit)]

@@ -53,14 +53,19 @@ export class HeldMessages {
     this.#limit.take()
   }
 
-  /** @returns whether it was held */
-  settle(tag: number, verdict: Verdict, transaction?: Transaction): boolean {
+  returnCountOf(tag: number): number {
+    return this.#all.get(tag)?.returnCount ?? 0
+  }
+
+  /** @param cause see `Delivery.reject` @returns whether it was held */
+  settle(tag: number, verdict: Verdict, transaction?: Transaction, cause?: string): boolean {
     const delivery = this.#all.get(tag)
     if (!delivery) return false
     this.#all.delete(tag)
     this.#limit.free(1)
     if (transaction) transaction.addSettlement({ holder: this, tag, delivery, verdict })
-    else settle(delivery, verdict)
+    else if (verdict === 'returned') delivery.requeue()
+    else settle(delivery, verdict, cause)
     return true
   }
 

@@ -1,6 +1,7 @@
 import type { ConsumerFacts } from '../../../broker/exchanges/model/clients.ts'
 import { SELECTOR_ARGUMENT } from '../../../broker/exchanges/model/jms-format.ts'
 import { NO_FIELDS } from '../../../broker/exchanges/model/table.ts'
+import { JMS_RETURNS_MAX } from '../../../broker/exchanges/rules/jms-rules.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Delivery, Receiver, Subscription } from '../../../broker/queues/model/receiver.ts'
@@ -26,6 +27,7 @@ export class QueueReader implements Receiver {
   readonly priority: number
   readonly isExclusive: boolean
   readonly accepts: Receiver['accepts']
+  readonly deadLetters: Receiver['deadLetters']
   readonly subscription: Subscription
   /** Undefined for a subscription, whose bindings have applied the selector. */
   readonly destination: Destination | undefined
@@ -44,6 +46,7 @@ export class QueueReader implements Receiver {
     this.destination = destination
     this.priority = order.priority ?? 0
     this.isExclusive = order.isExclusive ?? false
+    this.deadLetters = deadLettersOf(order)
     this.accepts =
       destination &&
       selector &&
@@ -88,4 +91,10 @@ export class QueueReader implements Receiver {
       arguments: selector ? { [SELECTOR_ARGUMENT]: selector } : NO_FIELDS,
     }
   }
+}
+
+/** A consumer that uses RabbitMQ's addresses gets only the rules of the queue, as it does there. */
+function deadLettersOf({ destinations, limitsRedelivery }: ConsumerOrder): Receiver['deadLetters'] {
+  if (destinations.every(({ kind }) => kind === 'exchange')) return undefined
+  return { returnsMax: limitsRedelivery ? Number.POSITIVE_INFINITY : JMS_RETURNS_MAX }
 }

@@ -16,7 +16,14 @@ describe('Transaction', () => {
     const transaction = new Transaction(charge, window, false)
     const held = new HeldMessages(new HeldLimit(window, () => undefined))
     const ignore = () => undefined
-    const delivery = { isRedelivered: false, returnCount: 0, ack: ignore, reject: ignore, release: ignore }
+    const delivery = {
+      isRedelivered: false,
+      returnCount: 0,
+      ack: ignore,
+      reject: ignore,
+      requeue: ignore,
+      release: ignore,
+    }
     assert.throws(() => {
       for (let tag = 0; tag <= 1_000_000; tag++) {
         held.add(tag, delivery)

@@ -90,8 +90,9 @@ export function copyOf({ destinations, isPersistent, message, producer, sequence
   return { message: message.copy(), destinations: [...destinations], isPersistent, producer, sequence }
 }
 
-export function settle(delivery: Delivery, verdict: Verdict): void {
+/** @param cause the client's reason for a rejection */
+export function settle(delivery: Delivery, verdict: Verdict, cause?: string): void {
   if (verdict === 'consumed') delivery.ack()
-  else if (verdict === 'rejected') delivery.reject()
+  else if (verdict === 'rejected') delivery.reject(cause)
   else delivery.release(verdict === 'returned')
 }

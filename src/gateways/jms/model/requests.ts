@@ -66,6 +66,8 @@ export interface ConsumerOrder extends Interest {
   readonly subscription?: SubscriptionName | undefined
   /** Whether a message is consumed with its delivery. */
   readonly isPresettled?: boolean
+  /** Whether the client itself rejects a message after some deliveries, so that the broker needs no default limit. */
+  readonly limitsRedelivery?: boolean
   /** For `isNoLocal` in queues, which do not store the origin: how the message ids of this connection begin. */
   readonly ownIdPrefix?: string | undefined
   readonly isBrowser?: boolean

@@ -1,3 +1,4 @@
+import { JMS_RETURNS_MAX } from '../../../broker/exchanges/rules/jms-rules.ts'
 import type { HeldMessages } from '../../jms/client/held-messages.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
@@ -5,6 +6,7 @@ import type { Verdict } from '../../jms/model/requests.ts'
 import { ACKS } from '../codec/commands.ts'
 import { skipDestination } from '../codec/destinations.ts'
 import { malformed, type Reader } from '../codec/reader.ts'
+import { throwable } from '../codec/shape.ts'
 import { ID_TYPES } from '../codec/type-codes.ts'
 import type { ClientState } from './client-state.ts'
 import { readTransactionId } from './transactions.ts'
@@ -15,9 +17,12 @@ const VERDICTS: Readonly<Record<number, Verdict>> = {
   [ACKS.consumed]: 'consumed',
   [ACKS.individual]: 'consumed',
   [ACKS.unmatched]: 'consumed',
-  // the queue expires it. If the client's clock is ahead, the delivery limit ends the repetition
+  // the queue expires it
   [ACKS.expired]: 'returned',
 }
+
+/** ActiveMQ cuts a cause at this length too. */
+const CAUSE_LENGTH_MAX = 1024
 
 /** Handles `MESSAGE_ACK` without decoding it into objects. */
 export function acknowledge({ client, consumers, ids, transactions }: ClientState, reader: Reader): void {
@@ -34,20 +39,29 @@ export function acknowledge({ client, consumers, ids, transactions }: ClientStat
   if (kind < ACKS.delivered || kind > ACKS.expired) throw malformed(`an ack has the type ${kind}`)
   const isSingle = kind === ACKS.individual || (given === undefined && count === 1)
   const first = isSingle ? last : ownTag(given, client.dispatch.tag)
-  const verdict = VERDICTS[kind]
+  const held = consumer?.source.held
+  // if the clock of the client is ahead, the message would return to it until it expires here too
+  const isEarly = kind === ACKS.expired && (held?.returnCountOf(last) ?? 0) >= JMS_RETURNS_MAX
+  const verdict = isEarly ? 'rejected' : VERDICTS[kind]
+  const cause = kind === ACKS.poison ? readCause(reader) : undefined
   consumer?.free(first, last)
   if (!verdict || consumer?.source.order.isBrowser) return
-  const held = consumer?.source.held
   const transaction = transactions.get(transactionId)
   const settled =
     held && first !== last && last > 0
-      ? settleRange(client, { held, first, last, count }, verdict, transaction)
-      : Number(held?.settle(last, verdict, transaction) ?? 0)
+      ? settleRange(client, { held, first, last, count }, verdict, transaction, cause)
+      : Number(held?.settle(last, verdict, transaction, cause) ?? 0)
   if (transaction && settled < count)
     transaction.failure ??= new Refusal(
       'invalid',
       'it acknowledges messages of an earlier connection or a closed consumer',
     )
+}
+
+/** As Java prints an exception. Versions of OpenWire before 7 have none. */
+function readCause(reader: Reader): string | undefined {
+  const cause = reader.at < reader.end ? throwable.read(reader) : undefined
+  return cause && `${cause.name}: ${cause.text ?? ''}`.slice(0, CAUSE_LENGTH_MAX)
 }
 
 /** No message has the tag 0. */
@@ -61,11 +75,12 @@ function settleRange(
   { count, first, held, last }: { held: HeldMessages; first: number; last: number; count: number },
   verdict: Verdict,
   transaction: Transaction | undefined,
+  cause: string | undefined,
 ): number {
   const tags = held.tagsIn(first, last)
   const found = tags.length
   if (first < last && found <= count) {
-    client.settleMany(tags, verdict, transaction, (tag) => held.settle(tag, verdict, transaction))
+    client.settleMany(tags, verdict, transaction, (tag) => held.settle(tag, verdict, transaction, cause))
     return found
   }
   const refusal = new Refusal(

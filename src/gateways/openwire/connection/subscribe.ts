@@ -45,6 +45,7 @@ function orderOf(info: ConsumerInfo): ConsumerOrder {
     tag: `${consumerId.connection}:${consumerId.session}:${consumerId.value}`,
     ownIdPrefix: `${consumerId.connection}:`,
     prefetch: Math.max(info.prefetch, 0),
+    limitsRedelivery: true,
     subscription: subscription
       ? { name: subscription, isDurable: true, isShared: false, isGlobal: false }
       : undefined,
