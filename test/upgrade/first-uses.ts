@@ -38,6 +38,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'held-records': 11,
   'temporary-names': 11,
   'undecided-runs': 12,
+  'queue-rules': 12,
 }
 
 /** Features whose first use is in `rollbacks.ts` and `owners.ts`. */
@@ -128,6 +129,15 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
       await cli.json('broker', 'clean-log')
       return formatOf(broker).used.includes('undecided-runs')
     })
+  },
+  'queue-rules': async (broker) => {
+    await broker.restart({ settings: { amqpManagementPort: broker.ports.spare } })
+    const api = new ManagementClient(broker.ports.spare)
+    const message = { routing_key: 'work', payload: '', payload_encoding: 'string', properties: {} }
+    await api.expect(201, 'guest PUT queues/%2F/work', { durable: true })
+    await api.expect(200, 'guest POST exchanges/%2F/amq.default/publish', message)
+    await api.expect(201, 'guest PUT policies/%2F/p', { pattern: '', definition: { 'message-ttl': 1 } })
+    await broker.restart({ settings: { amqpManagementPort: undefined } })
   },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>

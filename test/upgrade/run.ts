@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util'
 import { expectExit, print } from '../harness/report.ts'
 import { adoptionScenarios } from './adoption.ts'
 import { ownerScenarios } from './owners.ts'
+import { queueRuleScenarios } from './queue-rules.ts'
 import { install, RELEASES } from './releases.ts'
 import { rollbackScenarios } from './rollbacks.ts'
 import { rollingScenarios } from './rolling.ts'
@@ -17,6 +18,7 @@ const PARTS = {
   shards: shardScenarios,
   owners: ownerScenarios,
   adoption: adoptionScenarios,
+  'queue-rules': queueRuleScenarios,
 }
 
 const NAMES = [...Object.keys(PARTS), ...RELEASES.map(({ version }) => version)]

@@ -24,6 +24,8 @@ export interface UpgradePlan extends Upgrade {
   readonly address: string
   readonly obstacles: readonly string[]
   readonly adoptions: readonly Adoption[]
+  /** A sentence for each queue whose rules change. */
+  readonly queueChanges?: readonly string[]
   /** Set if the upgrade ends the deletion of messages for space. */
   readonly fullDisk?: { readonly hasDeletedEarly: boolean } | undefined
 }
@@ -69,8 +71,9 @@ async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan
       const page = decodeAdoptions(body)
       const { hasDeletedEarly } = extFields
       const fullDisk = hasDeletedEarly ? { hasDeletedEarly: hasDeletedEarly === 'true' } : undefined
+      const queueChanges: string[] = JSON.parse(extFields.queueChanges ?? '[]')
       if (page.length === 0)
-        return { ...plan, fullDisk, ...(adoptions.length > 0 && { state: 'ready', adoptions }) }
+        return { ...plan, fullDisk, queueChanges, ...(adoptions.length > 0 && { state: 'ready', adoptions }) }
       pushAll(adoptions, page)
     }
   } catch (error) {

@@ -57,6 +57,7 @@ const upgrade = verb('cluster', 'upgrade', {
     return [
       ...fullDiskLines(levels),
       ...first(adoptionLines(levels), 'More topics change'),
+      ...first(queueLines(levels), 'More queues change'),
       ...first(catalogues.flatMap(catalogueLines), 'More differs'),
       ...catalogueLevels.flatMap(({ notes }) => notes),
       NO_WAY_BACK,
@@ -75,6 +76,7 @@ const upgrade = verb('cluster', 'upgrade', {
     const changes = [
       ...fullDiskLines(levels),
       ...adoptionLines(levels),
+      ...queueLines(levels),
       ...catalogues.flatMap(catalogueLines),
       ...catalogueLevels.flatMap(({ notes }) => notes),
     ]
@@ -201,6 +203,11 @@ function fullDiskLines(plans: readonly UpgradePlan[]): string[] {
           `Warning: ${brokerName} seems to delete messages for space, because its oldest ones are younger than fileReservedTime. Add space or lower that time first, or it will refuse sends.`,
       ),
   ]
+}
+
+function queueLines(plans: readonly UpgradePlan[]): string[] {
+  const lines = plans.flatMap(({ queueChanges = [] }) => queueChanges)
+  return lines.length === 0 ? [] : ['With the upgrade, the rules of these queues change:', ...lines]
 }
 
 /** The topics that lose most messages come first. */

@@ -1,9 +1,11 @@
 import { asChange, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
+import { QUEUE_RULES } from '../../../base/release.ts'
 import { fullDiskChange } from '../../../broker/admin/full-disk-change.ts'
 import { RetentionAdoption } from '../../../broker/admin/retention-adoption.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { findingRuleChanges } from '../../../broker/exchanges/rule-changes.ts'
 import { ADOPTION_LEVEL } from '../../../broker/retention/retention-rule.ts'
 import { encodeAdoptions } from '../../../protocol/body/topic-retention.ts'
 import { type Upgrade, upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
@@ -30,7 +32,10 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       }
       const [isDryRun, adopts] = [request.boolean('isDryRun'), request.boolean('adoptsRetention')]
       checkReplicas(broker, upgrade)
-      const extFields = fullDiskChange(broker.store, upgrade.level)
+      const extFields = {
+        ...fullDiskChange(broker.store, upgrade.level),
+        ...(isDryRun && (await queueChanges(broker, upgrade))),
+      }
       if (upgrade.level >= ADOPTION_LEVEL && !upgrade.isForTables) {
         await broker.migration.requireRoom(broker.replication)
         const adoption = new RetentionAdoption(broker)
@@ -46,9 +51,19 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       if (isDryRun) return { extFields }
       if (upgrade.isForTables) broker.store.features.upgradeTables(upgrade.level)
       else broker.store.features.upgrade(upgrade.level)
+      broker.queues.refreshRules()
       return {}
     },
   }
+}
+
+async function queueChanges(
+  broker: Broker,
+  { isForTables, level }: Upgrade,
+): Promise<Record<string, string>> {
+  const { hosts, queues, scope } = broker
+  if (isForTables || level < QUEUE_RULES.level || queues.allowsNewRules) return {}
+  return { queueChanges: JSON.stringify(await scope.runner().run(findingRuleChanges(hosts.all()))) }
 }
 
 function checkReplicas({ replication }: Broker, upgrade: Upgrade): void {

@@ -1,0 +1,273 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { RELEASE } from '../../base/release.ts'
+import { runToEnd } from '../../base/steps.ts'
+import type { Queue } from '../queues/model/queue.ts'
+import type { Delivery, Receiver } from '../queues/model/receiver.ts'
+import { BrokerFixture, testHost } from '../test-kit/broker-fixture.ts'
+import { TestReceiver, textOf } from '../test-kit/test-queues.ts'
+import { OPERATOR } from './model/clients.ts'
+import { findingRuleChanges } from './rule-changes.ts'
+import { TEST_FORMAT, TestHosts, testMessage } from './test-kit/test-hosts.ts'
+
+const [QUORUM, JMS] = [{ 'x-queue-type': 'quorum' }, { 'x-jms': 'queue' }]
+const DLQ = 'ActiveMQ.DLQ'
+
+class Scene extends TestHosts {
+  /** The first character of a body is its priority, if it is a digit. */
+  async send(name: string, bodies: Iterable<string>): Promise<void> {
+    for (const body of bodies) {
+      const message = testMessage('', [name], { deliveryMode: 2 })
+      message.setBody(Buffer.from(body))
+      this.host.publisher.publish(
+        Object.assign(message, { priority: Number.parseInt(body, 10) || 0 }),
+        OPERATOR,
+      )
+    }
+    await this.pass(1)
+  }
+
+  async bodies(name: string): Promise<string> {
+    const queue = this.host.queues.find(name)
+    if (!queue) return 'missing'
+    const browsing = this.fixture.broker.queues.browse(queue, { skip: 0, countMax: 100, bytesMax: 1e6 })
+    return (await this.fixture.clock.advanceUntilSettled(browsing, 1000))
+      .map((each) => textOf(each.message))
+      .join('')
+  }
+
+  async join(queue: Queue, fields: Partial<Receiver>): Promise<TestReceiver> {
+    const receiver = Object.assign(new TestReceiver(), { credit: 100 }, fields)
+    receiver.subscription = this.fixture.broker.queues.subscribe(queue, receiver)
+    await this.pass(1)
+    return receiver
+  }
+
+  /** A consumer as JMS and STOMP have them. */
+  failing(queue: Queue, fail: (delivery: Delivery) => void, returnsMax = 9): Promise<TestReceiver> {
+    return this.join(queue, { deadLetters: { returnsMax }, deliver: (_, delivery) => fail(delivery) })
+  }
+
+  upgrade(): void {
+    this.fixture.broker.store.features.upgrade(RELEASE.level)
+    this.fixture.broker.queues.refreshRules()
+  }
+}
+
+async function atLevel11(t: TestContext): Promise<Scene> {
+  const host = testHost()
+  const old = BrokerFixture.open({ host: { ...host, release: { ...RELEASE, level: 11 } } })
+  await old.clock.advanceUntilSettled(old.close(), 60_000)
+  return new Scene(t, BrokerFixture.open({ host }))
+}
+
+describe('a changed message-ttl', () => {
+  it('leaves each message the time with which it has entered, also after restarts and restatements', async (t) => {
+    const s = new Scene(t)
+    s.queue('q')
+    s.policy('p', { 'message-ttl': 60_000 })
+    await s.send('q', 'a')
+    s.policy('p', { 'message-ttl': 90_000 })
+    await s.send('q', 'b')
+    s.host.policies.delete('p')
+    await s.send('q', 'c')
+    s.policy('p', { 'message-ttl': 1 }, {}, s.host.operatorPolicies)
+    await s.send('q', 'd')
+    await s.restart()
+    const { base } = s.fixture.broker.queues.exactBases ?? assert.fail()
+    for (let count = 1; s.fixture.broker.queues.exactBases?.base === base; count++) {
+      assert.ok(count < 5000, 'no restatement')
+      s.exchange(`${count}`.padEnd(200), 'direct')
+      await s.pass(5)
+    }
+    await s.restart()
+    const seen: string[] = []
+    for (const delayMs of [20_000, 45_000, 30_000]) {
+      await s.pass(delayMs)
+      seen.push(await s.bodies('q'))
+    }
+    assert.deepEqual(seen, ['abcd', 'bcd', 'cd'])
+    assert.deepEqual((await s.join(s.queue('q'), {})).bodies, ['c'])
+  })
+
+  it('spares the backlog when a deletion uncovers it', async (t) => {
+    const s = new Scene(t)
+    s.policy('low', { 'message-ttl': 1 })
+    s.policy('high', { 'max-length': 9 }, { priority: 1 })
+    s.queue('q')
+    await s.send('q', 'a')
+    s.host.policies.delete('high')
+    await s.pass(1000)
+    assert.equal(await s.bodies('q'), 'a')
+  })
+
+  it('keeps one item for each time that a message needs, and the format of a store without a backlog', async (t) => {
+    const s = new Scene(t)
+    const list = s.queue('q').listAt(0)
+    s.policy('p', { 'message-ttl': 60_000 })
+    assert.ok(!s.fixture.broker.store.features.state.used.includes('queue-rules'))
+    for (const ttlMs of [60_000, 60_000, 70_000, 80_000]) {
+      await s.send('q', 'a')
+      for (const each of [90_000, ttlMs]) s.policy('p', { 'message-ttl': each })
+    }
+    assert.deepEqual(
+      list.ttls?.map(({ ttlMs }) => ttlMs),
+      [60_000, 70_000],
+    )
+    assert.ok(s.fixture.broker.store.features.state.used.includes('queue-rules'))
+  })
+})
+
+describe('a quorum queue', () => {
+  it('without a limit keeps a requeued message at the back while it is idle, and purges it', async (t) => {
+    const s = new Scene(t)
+    const queue = s.queue('q', { ...QUORUM, 'x-delivery-limit': -1 })
+    await s.send('q', 'abc')
+    const seen: string[] = []
+    for (const body of ['', 'd', '', '', '', '', '']) {
+      const { bodies, got, subscription } = await s.join(queue, { credit: 1 })
+      subscription?.cancel()
+      got[0]?.delivery.requeue()
+      seen.push(...bodies)
+      await s.send('q', body)
+      await s.pass(5000)
+    }
+    assert.deepEqual(seen, ['a', 'b', 'c', 'a*', 'b*', 'd', 'c*'])
+    const picky = await s.join(queue, { accepts: (message) => textOf(message) !== 'b' })
+    assert.deepEqual(picky.bodies, ['a*', 'c*', 'd*'])
+    assert.deepEqual([s.host.queues.purge('q', OPERATOR), await s.bodies('q')], [1, ''])
+  })
+
+  it('is in use while a message is unacknowledged, unlike a classic one', async (t) => {
+    const s = new Scene(t)
+    const queues = [
+      s.queue('quorum', { ...QUORUM, 'x-expires': 1000 }),
+      s.queue('classic', { 'x-expires': 1000 }),
+    ]
+    const held: Delivery[] = []
+    for (const queue of queues) {
+      await s.send(queue.name, 'ab')
+      s.host.queues.take(queue, { deliver: (_, delivery) => held.push(delivery), empty: assert.fail })
+    }
+    await s.pass(10_000)
+    held[0]?.ack()
+    await s.pass(900)
+    assert.deepEqual([await s.bodies('quorum'), await s.bodies('classic')], ['b', 'missing'])
+    await s.pass(200)
+    assert.equal(await s.bodies('quorum'), 'missing')
+  })
+
+  it('counts held dead letters towards its limit until they leave', async (t) => {
+    const s = new Scene(t)
+    const queue = s.queue('q', {
+      ...{ ...QUORUM, 'x-message-ttl': 1, 'x-max-length': 3, 'x-overflow': 'reject-publish' },
+      ...{ 'x-dead-letter-exchange': 'dead', 'x-dead-letter-strategy': 'at-least-once' },
+    })
+    for (const body of 'abcdefgh') await s.send('q', body).then(() => s.pass(700))
+    assert.deepEqual([queue.published, s.host.queues.statusOf(queue).deadLettersHeld], [4, 4])
+    s.exchange('dead', 'fanout')
+    s.bind('dead', s.queue('parked').name)
+    await s.pass(1100)
+    await s.send('q', 'i').then(() => s.pass(10))
+    assert.deepEqual([await s.bodies('parked'), s.host.queues.statusOf(queue).deadLettersHeld], ['abcdi', 0])
+  })
+})
+
+describe('a message that a consumer of JMS gives up', () => {
+  it('reaches the dead-letter queue from each kind of queue, also at level 11', async (t) => {
+    const s = await atLevel11(t)
+    const queues = [s.queue('a'), s.queue('b', QUORUM), s.queue('c', JMS), s.queue('d')]
+    for (const queue of queues) {
+      await s.failing(queue, (delivery) => (queue.name === 'd' ? delivery.reject('why') : delivery.requeue()))
+      await s.send(queue.name, queue.name)
+    }
+    assert.deepEqual(
+      [await s.bodies(DLQ), ...queues.map(({ delivered }) => delivered)],
+      ['abcd', 10, 21, 10, 1],
+    )
+    const causes: unknown[] = []
+    s.consume(s.queue(DLQ), (message) => causes.push(TEST_FORMAT.headersOf(message).dlqDeliveryFailureCause))
+    await s.pass(1)
+    assert.equal(causes.at(-1), 'why')
+  })
+
+  it('has no default limit if the client has its own, but that of a policy', async (t) => {
+    const s = new Scene(t)
+    s.policy('p', { 'jms-delivery-limit': 3 }, { pattern: 'b' })
+    const queues = [s.queue('a', JMS), s.queue('b', JMS)]
+    for (const queue of queues) {
+      await s.failing(
+        queue,
+        (delivery) => queue.delivered < 30 && delivery.requeue(),
+        Number.POSITIVE_INFINITY,
+      )
+      await s.send(queue.name, queue.name)
+    }
+    assert.deepEqual([await s.bodies(DLQ), ...queues.map(({ delivered }) => delivered)], ['b', 30, 3])
+  })
+
+  it('gets a queue of its own from one rule, which ends there', async (t) => {
+    const s = new Scene(t)
+    s.policy('p', { 'jms-dead-letter-queue': 'DLQ.{queue}' })
+    const queues = [
+      s.queue('a'),
+      s.queue('$&', QUORUM),
+      s.queue('t', {}, { isDurable: false }),
+      s.queue('l'.repeat(255)),
+    ]
+    for (const queue of queues) {
+      s.consume(queue, (_, delivery) => delivery.reject())
+      await s.send(queue.name, queue.name.charAt(0))
+    }
+    assert.deepEqual(
+      [await s.bodies('DLQ.a'), await s.bodies('DLQ.$&'), await s.bodies(DLQ)],
+      ['a', '$', 'tl'],
+    )
+    const early = s.queue('DLQ.b')
+    await s.failing(early, (delivery) => (early.delivered < 30 ? delivery.requeue() : delivery.reject()))
+    await s.send(early.name, 'b')
+    assert.deepEqual([early.delivered, await s.bodies('DLQ.DLQ.b')], [30, 'missing'])
+    assert.throws(() => s.policy('p', { 'jms-dead-letter-queue': '{queue}' }), /not a valid/)
+  })
+
+  it('is dropped as in RabbitMQ if another consumer rejects it', async (t) => {
+    const s = new Scene(t)
+    s.consume(s.queue('q'), (_, delivery) => delivery.reject())
+    await s.send('q', 'a')
+    assert.deepEqual([await s.bodies('q'), await s.bodies(DLQ)], ['', 'missing'])
+  })
+})
+
+describe('feature level 12', () => {
+  it('changes order, policy keys and times to live only with the upgrade, which lists the queues', async (t) => {
+    const s = await atLevel11(t)
+    s.policy('keys', { 'jms-dead-letter-queue': 'dead', 'jms-delivery-limit': 2 }, { pattern: '^keyed' })
+    s.policy('ttl', { 'message-ttl': 60_000 }, { pattern: '^timed' })
+    s.policy('kept', { 'jms-priorities': true }, { pattern: '^kept' })
+    const tables = { jms: JMS, kept: JMS, keyed: {}, 'keyed-quorum': QUORUM, timed: {}, plain: {} }
+    for (const [name, table] of Object.entries(tables)) await s.send(s.queue(name, table).name, '195')
+    s.queue('timed-empty')
+    s.policy('ttl', { 'message-ttl': 50_000 }, { pattern: '^timed' })
+    const consumer = await s.join(s.queue('keyed'), { credit: 1 })
+    consumer.got[0]?.delivery.reject()
+    await s.pass(1)
+    assert.deepEqual([await s.bodies('jms'), await s.bodies('dead')], ['951', 'missing'])
+    assert.deepEqual(runToEnd(findingRuleChanges(s.hosts.all())), [
+      "queue 'jms' in vhost '/': it delivers in the order of arrival, unless a policy sets jms-priorities.",
+      "queue 'keyed' in vhost '/': dead letters without an exchange go to dead; a message dies after 2 deliveries.",
+      "queue 'keyed-quorum' in vhost '/': the policy keys begins to apply; dead letters without an exchange go to dead; a message dies after 2 deliveries.",
+      "queue 'timed' in vhost '/': its messages keep their time to live if the policy changes.",
+    ])
+    assert.equal(s.fixture.broker.store.features.state.format, 10)
+
+    s.upgrade()
+    s.policy('ttl', { 'message-ttl': 1 }, { pattern: '^timed' })
+    consumer.grant(1)
+    await s.pass(10)
+    consumer.got[1]?.delivery.reject()
+    await s.pass(10)
+    const order = async (name: string) => (await s.join(s.queue(name), {})).bodies.join('')
+    assert.deepEqual([await s.bodies('jms'), await order('jms'), await order('kept')], ['195', '195', '951'])
+    assert.deepEqual([await s.bodies('dead'), await s.bodies('timed')], ['9', '195'])
+  })
+})

@@ -1,0 +1,47 @@
+// What the feature `queue-rules` changes for existing queues, for the dry run of an upgrade.
+import type { Steps } from '../../base/steps.ts'
+import type { Queue } from '../queues/model/queue.ts'
+import { titleOf } from './model/host-error.ts'
+import type { EffectiveRules } from './rules/effective-rules.ts'
+import { deadLetterQueueOf } from './rules/jms-rules.ts'
+import type { VirtualHost } from './virtual-host.ts'
+
+const LISTED_MAX = 1000
+
+/** @returns a sentence for each queue */
+export function* findingRuleChanges(hosts: readonly VirtualHost[]): Steps<string[]> {
+  const lines: string[] = []
+  let count = 0
+  for (const { name, queues, state } of hosts)
+    for (const queue of queues.all()) {
+      const changes = changesOf(queue, state.rules.rulesOf(queue, false), state.rules.rulesOf(queue, true))
+      if (changes.length > 0 && ++count <= LISTED_MAX)
+        lines.push(`${titleOf('queue', queue.name, name)}: ${changes.join('; ')}.`)
+      yield
+    }
+  lines.sort()
+  return count > LISTED_MAX ? [...lines, `${count - LISTED_MAX} more queues change.`] : lines
+}
+
+function changesOf(queue: Queue, before: EffectiveRules, after: EffectiveRules): string[] {
+  const changes: string[] = []
+  const { jms, policies, returnsMax } = after
+  const lists = queue.lists().filter(({ count }) => count > 0)
+  for (const kind of ['policy', 'operatorPolicy'] as const)
+    if (policies[kind] !== before.policies[kind]) changes.push(`the policy ${policies[kind]} begins to apply`)
+  if (lists.length > 0 && 'message-ttl' in policies.definition)
+    changes.push('its messages keep their time to live if the policy changes')
+  if (queue.lists().length > 1 && after.ignoresPriority && !before.ignoresPriority)
+    changes.push('it delivers in the order of arrival, unless a policy sets jms-priorities')
+  if (jms.isForAllDeaths && !before.jms.isForAllDeaths && jms.deadLetterQueue !== undefined)
+    changes.push(
+      `dead letters without an exchange go to ${deadLetterQueueOf(queue.name, jms.deadLetterQueue)}`,
+    )
+  if (returnsMax !== before.returnsMax)
+    changes.push(
+      Number.isFinite(returnsMax)
+        ? `a message dies after ${returnsMax + 1} deliveries`
+        : 'its delivery limit ends',
+    )
+  return changes
+}
