@@ -50,6 +50,7 @@ export async function monitoring(...brokers) {
       for (const name of POSITIVE) assert.ok(after[name] > 0, name)
       await checkApi(broker.api)
     })
+    await holdDeadLetter(broker.api, await connection.createConfirmChannel())
     await connection.close()
     await startLikeNServiceBus(broker.api)
   }
@@ -107,6 +108,19 @@ async function checkApi(api) {
   const [classic, quorum] = await get('queues/watched')
   assert.equal(classic.head_message_timestamp, 1005)
   assert.equal(quorum.delivery_limit, 20)
+}
+
+async function holdDeadLetter(api, channel) {
+  await channel.assertQueue('held', {
+    ...{ deadLetterExchange: 'missing', overflow: 'reject-publish' },
+    arguments: { 'x-queue-type': 'quorum', 'x-dead-letter-strategy': 'at-least-once' },
+  })
+  for (const body of 'ab') channel.sendToQueue('held', Buffer.from(body))
+  await channel.waitForConfirms()
+  channel.reject(await channel.get('held'), false)
+  const counts = { messages: 2, messages_ready: 1, messages_unacknowledged: 0, messages_dlx: 1 }
+  const path = `queues/watched/held?columns=${Object.keys(counts)}`
+  await eventually(async () => assert.deepEqual(await api.expect(200, `guest GET ${path}`), counts))
 }
 
 /** The requests of its BrokerVerifier. */

@@ -95,6 +95,7 @@ function rowOf({ broker, node }: Call, { name, queues }: VirtualHost, queue: Que
     effective_policy_definition: applied.definition,
     ...(declared.type === 'quorum' && {
       delivery_limit: Number.isFinite(returnsMax) ? returnsMax : 'unlimited',
+      messages_dlx: status.deadLettersHeld,
     }),
     consumers: status.consumers,
     ...backlogJson(status),

@@ -5,16 +5,17 @@ import type { Rates } from '../../../../broker/exchanges/queue-rates.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
 import type { QueueStatus } from '../../../../broker/queues/model/queue-counts.ts'
 
-export type Backlog = Pick<QueueStatus, 'consumers' | 'ready' | 'unacked'>
+export type Backlog = Pick<QueueStatus, 'consumers' | 'deadLettersHeld' | 'ready' | 'unacked'>
 
 /** Adds up all queues, in slices. */
 export async function backlogOf({ host }: Broker, hosts: readonly VirtualHost[]): Promise<Backlog> {
   const slices = new WorkSlices(host.clock, 16_384)
-  const sum = { consumers: 0, ready: 0, unacked: 0 }
+  const sum = { consumers: 0, deadLettersHeld: 0, ready: 0, unacked: 0 }
   for (const { queues } of hosts)
     for (const queue of queues.all()) {
-      const { consumers, ready, unacked } = queues.statusOf(queue)
+      const { consumers, deadLettersHeld, ready, unacked } = queues.statusOf(queue)
       sum.consumers += consumers
+      sum.deadLettersHeld += deadLettersHeld
       sum.ready += ready
       sum.unacked += unacked
       if (slices.isDue()) await slices.pause()
@@ -22,8 +23,12 @@ export async function backlogOf({ host }: Broker, hosts: readonly VirtualHost[])
   return sum
 }
 
-export function backlogJson({ ready, unacked }: Backlog): Table {
-  return { messages: ready + unacked, messages_ready: ready, messages_unacknowledged: unacked }
+export function backlogJson({ deadLettersHeld, ready, unacked }: Backlog): Table {
+  return {
+    messages: ready + unacked,
+    messages_ready: ready,
+    messages_unacknowledged: unacked - deadLettersHeld,
+  }
 }
 
 export function messageStats(
