@@ -5,6 +5,7 @@ import type { Binding, QueueDefinition } from '../../../broker/exchanges/model/d
 import { JMS_ARGUMENT, OWN_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
 import { NO_FIELDS, type Table } from '../../../broker/exchanges/model/table.ts'
 import { completed } from '../../../broker/exchanges/rules/queue-arguments.ts'
+import { isSettingOf } from '../../../broker/exchanges/rules/settings.ts'
 import { checkName } from '../../../broker/exchanges/rules/value-checks.ts'
 import type { Queue, QueueShape } from '../../../broker/queues/model/queue.ts'
 import {
@@ -100,7 +101,7 @@ export class Destinations {
     if (topic) this.admitReading(topic)
     const given = { name, isDurable, isAutoDelete, isExclusive: false, arguments: own }
     const { type } = completed(given, host.state.settings.defaultQueueType)
-    const isJms = type === 'classic' && Object.keys(own).length === 0
+    const isJms = isSettingOf(type, 'jms') && Object.keys(own).length === 0
     return this.#create(
       isJms ? { ...given, arguments: { [JMS_ARGUMENT]: 'queue' } } : given,
       topic ? [bindingOf(topic, name)] : [],
