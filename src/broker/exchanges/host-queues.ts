@@ -24,7 +24,7 @@ import {
 } from './rules/queue-arguments.ts'
 import { checkNewName, storedText } from './rules/value-checks.ts'
 
-interface DeleteConditions {
+export interface DeleteConditions {
   readonly ifUnused?: boolean
   readonly ifEmpty?: boolean
 }

@@ -1,3 +1,4 @@
+import { HostDeclarations } from '../../../access/host-declarations.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { ChannelFacts } from '../../../broker/exchanges/model/clients.ts'
@@ -7,7 +8,6 @@ import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts
 import type { SyncNeed } from '../../../broker/queues/model/sync-need.ts'
 import { CLIENT_ONLY } from '../../contract/send-window.ts'
 import { REPLY_CODES } from '../codec/amqp-error.ts'
-import type { MethodName } from '../codec/methods.ts'
 import { changedHead } from '../format/head-scan.ts'
 import { ChannelOutput } from './channel-output.ts'
 import type { Confirms } from './confirms.ts'
@@ -95,11 +95,11 @@ export class Channel extends ChannelOutput {
     return this.deliveries.settle(tag, isMultiple, verdict, this.transaction !== undefined)
   }
 
-  /** Called for each change of a durable definition. Temporary ones would flood the audit log. */
-  defined(request: MethodName, subject: string, details?: string): void {
-    this.needsSync = true
-    this.needsReplicas = true
-    this.session.permit.audit(request, subject, details)
+  get declarations(): HostDeclarations {
+    return new HostDeclarations(this.session, () => {
+      this.needsSync = true
+      this.needsReplicas = true
+    })
   }
 
   /** Resolves when all changes so far are stored, and the messages are confirmed and offered to consumers. */

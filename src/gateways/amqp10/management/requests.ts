@@ -1,5 +1,5 @@
 // The paths and status codes are those of RabbitMQ 4.2.
-import { subjectOf } from '../../../access/host-permit.ts'
+import { HostDeclarations } from '../../../access/host-declarations.ts'
 import type { Logger } from '../../../base/host.ts'
 import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
 import type { Binding } from '../../../broker/exchanges/model/definitions.ts'
@@ -47,10 +47,14 @@ export class Request {
   hasDefined = false
   readonly #session: Session
   readonly #given: GivenRequest
+  readonly #declarations: HostDeclarations
 
   constructor(session: Session, given: GivenRequest) {
     this.#session = session
     this.#given = given
+    this.#declarations = new HostDeclarations(session, () => {
+      this.hasDefined = true
+    })
   }
 
   /** After `busy`, it can be called again. */
@@ -65,13 +69,14 @@ export class Request {
       case 'PUT /queues/*':
         return this.#declareQueue(name)
       case 'DELETE /queues/*':
-        return this.#deleteQueue(name)
+        return counted(this.#as('queue.delete').deleteQueue(name))
       case 'DELETE /queues/*/messages':
-        return this.#purgeQueue(name)
+        return counted(this.#as('queue.purge').purgeQueue(name))
       case 'PUT /exchanges/*':
         return this.#declareExchange(name)
       case 'DELETE /exchanges/*':
-        return this.#deleteExchange(name)
+        this.#as('exchange.delete').deleteExchange(name)
+        return DONE
       case 'POST /bindings':
         return this.#bind()
       case 'GET /bindings':
@@ -103,54 +108,19 @@ export class Request {
   }
 
   #declareQueue(name: string): Response {
-    const { host, permit } = this.#session
     const { arguments: table, auto_delete, durable, exclusive } = this.#fields(QUEUE)
-    const isNew = !host.queues.find(name)
-    this.name = 'queue.declare'
-    permit.toDeclare('queue', name, table)
+    const status = this.#session.host.queues.find(name) ? 200 : 201
     const flags = { isDurable: durable, isExclusive: exclusive, isAutoDelete: auto_delete }
-    const queue = host.queues.declare({ name, ...flags, arguments: table }, this.#session)
-    if (isNew && isDurable(queue)) this.#defined(subjectOf('queue', name), `arguments=${textOf(table)}`)
-    return this.#queueResponse(isNew ? 201 : 200, queue)
-  }
-
-  #deleteQueue(name: string): Response {
-    const { host, permit } = this.#session
-    this.name = 'queue.delete'
-    permit.require('configure', 'queue', name)
-    const found = host.queues.find(name)
-    const count = host.queues.delete(name, this.#session)
-    if (isDurable(found)) this.#defined(subjectOf('queue', name), `messages=${count}`)
-    return { status: 200, body: typedOf({ message_count: count }) }
-  }
-
-  #purgeQueue(name: string): Response {
-    const { host, permit } = this.#session
-    this.name = 'queue.purge'
-    permit.require('read', 'queue', name)
-    const count = host.queues.purge(name, this.#session)
-    if (count > 0) permit.audit(this.name, subjectOf('queue', name), `messages=${count}`)
-    return { status: 200, body: typedOf({ message_count: count }) }
+    return this.#queueResponse(
+      status,
+      this.#as('queue.declare').declareQueue({ name, ...flags, arguments: table }),
+    )
   }
 
   #declareExchange(name: string): Response {
-    const { host, permit } = this.#session
     const { arguments: table, auto_delete, durable, internal, type } = this.#fields(EXCHANGE)
-    this.name = 'exchange.declare'
-    permit.toDeclare('exchange', name, table)
     const flags = { isDurable: durable, isAutoDelete: auto_delete, isInternal: internal }
-    if (host.exchanges.declare({ name, type, ...flags, arguments: table }, permit.login.name) && durable)
-      this.#defined(subjectOf('exchange', name), `type=${type} arguments=${textOf(table)}`)
-    return DONE
-  }
-
-  #deleteExchange(name: string): Response {
-    const { host, permit } = this.#session
-    this.name = 'exchange.delete'
-    permit.require('configure', 'exchange', name)
-    const found = host.exchanges.find(name)
-    host.exchanges.delete(name)
-    if (found?.isDurable) this.#defined(subjectOf('exchange', name))
+    this.#as('exchange.declare').declareExchange({ name, type, ...flags, arguments: table })
     return DONE
   }
 
@@ -170,18 +140,16 @@ export class Request {
       key,
       arguments: table,
     }
-    this.name = `${kind}.bind`
-    this.#session.permit.toBind(binding)
-    await this.#session.host.bindings.prepare(binding)
-    return this.#change('add', binding)
+    await this.#as(`${kind}.bind`).prepareBinding(binding)
+    this.#declarations.changeBinding('bind', binding)
+    return DONE
   }
 
   #unbind(query: URLSearchParams): Response {
     const [place, hash] = [placeOf(query), query.get('args')]
-    this.name = `${place.kind}.unbind`
-    this.#session.permit.toBind(place)
     const binding = hash ? this.#bindingsAt(place).find((each) => hashOf(each) === hash) : place
-    return binding ? this.#change('remove', binding) : DONE
+    if (binding) this.#as(`${place.kind}.unbind`).changeBinding('unbind', binding)
+    return DONE
   }
 
   /** Java's client unbinds the one whose arguments equal its own, so each is listed with both widths of integers. */
@@ -212,21 +180,9 @@ export class Request {
     )
   }
 
-  #change(verb: 'add' | 'remove', binding: Binding): Response {
-    const { host } = this.#session
-    const { destination, key, kind, source } = binding
-    const isLasting =
-      kind === 'queue'
-        ? isDurable(host.queues.find(destination))
-        : host.exchanges.find(destination)?.isDurable
-    if (host.bindings[verb](binding, this.#session) && isLasting)
-      this.#defined(`${subjectOf('exchange', source)} ${subjectOf(kind, destination)}`, `key=${key}`)
-    return DONE
-  }
-
-  #defined(subject: string, details?: string): void {
-    this.hasDefined = true
-    this.#session.permit.audit(this.name, subject, details)
+  #as(name: string): HostDeclarations {
+    this.name = name
+    return this.#declarations
   }
 
   #queueResponse(status: number, queue: Queue): Response {
@@ -271,8 +227,8 @@ export class Request {
   }
 }
 
-function isDurable(queue: Queue | undefined): boolean {
-  return queue?.shape.lifetime === 'durable'
+function counted(count: number): Response {
+  return { status: 200, body: typedOf({ message_count: count }) }
 }
 
 /** A binding without arguments. */
