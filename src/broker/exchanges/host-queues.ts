@@ -86,6 +86,7 @@ export class HostQueues {
     const declaration = completed(given, this.#state.settings.defaultQueueType)
     if (given.name === '' && declaration.type !== 'classic')
       throw unmet(`Cannot declare a server-named queue for type rabbit_${declaration.type}_queue`)
+    this.#state.parts.traffic.queuesDeclared++
     const name = given.name || newName || this.newName()
     const queue = this.find(name)
     if (!queue) {

@@ -1,3 +1,4 @@
+import type { QueueTotals } from '../queues/model/queue-counts.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
 import { isDirectReplyKey } from './direct-replies.ts'
 import type { ExchangeDefinition } from './model/definitions.ts'
@@ -17,13 +18,34 @@ class Publishes {
 export class HostTraffic extends Publishes {
   /** Messages without a destination, whether they were dropped or returned. */
   unroutable = 0
+  /** These count only for AMQP 0-9-1. */
+  returned = 0
+  confirmsAsked = 0
+  confirmed = 0
+  got = 0
+  gotWithoutAck = 0
+  gotNothing = 0
+  pushedWithoutAck = 0
+  channelsOpened = 0
+  channelsClosed = 0
   bodyBytes = 0
   /** By `SIZE_CLASSES`. No message is larger than the last one. */
   readonly sizes: number[] = SIZE_CLASSES.map(() => 0)
   connectionsOpened = 0
+  queuesDeclared = 0
   queuesCreated = 0
   queuesDeleted = 0
   readonly #byExchange = new WeakMap<ExchangeDefinition, Publishes>()
+
+  get dropped(): number {
+    return this.unroutable - this.returned
+  }
+
+  /** Returns the engine's deliveries to consumers that acknowledge, and its acknowledgements that clients have sent. */
+  manualOf({ acked, delivered }: QueueTotals): { pushed: number; acked: number } {
+    const automatic = this.gotWithoutAck + this.pushedWithoutAck
+    return { pushed: delivered - automatic - this.got, acked: acked - automatic }
+  }
 
   /** Undefined before its first message. */
   of(exchange: ExchangeDefinition): Readonly<Publishes> | undefined {

@@ -16,7 +16,7 @@ export async function metricsOfRabbitmq(
   broker: Broker,
   { queues, usage, version }: { queues: QueueReport; usage: ProcessUsage; version: string },
 ): Promise<Metric<undefined>[]> {
-  const [{ traffic }, { totals }] = [broker.hosts, broker.queues]
+  const { traffic } = broker.hosts
   const [node, clients] = [nodeFiguresOf(broker, usage), await clientsOf(broker)]
   const gauges: Row[] = [
     ['erlang_uptime_seconds', 'Time since the start of the process', node.uptime / 1000],
@@ -36,19 +36,18 @@ export async function metricsOfRabbitmq(
     ['queues', 'Queues', queues.queueCount],
     ['queue_messages_ready', 'Messages that wait for a consumer', queues.ready],
     ['queue_messages_unacked', 'Messages that consumers have not acknowledged', queues.unacked],
+    ['global_publishers', 'Channels that have published', clients.publishers],
     ['global_consumers', 'Consumers', queues.consumers],
   ]
   const counters: Row[] = [
     ['connections_opened_total', 'Opened connections', clients.opened],
     ['connections_closed_total', 'Closed connections', clients.opened - clients.connections],
+    ['channels_opened_total', 'Opened channels', traffic.channelsOpened],
+    ['channels_closed_total', 'Closed channels', traffic.channelsClosed],
+    ['queues_declared_total', 'Declarations of queues', traffic.queuesDeclared],
     ['queues_created_total', 'Created queues', traffic.queuesCreated],
     ['queues_deleted_total', 'Deleted queues', traffic.queuesDeleted],
-    ['global_messages_received_total', 'Messages from publishers', traffic.received],
-    ['global_messages_routed_total', 'Those, once for each of their queues', traffic.routed],
-    ['global_messages_delivered_total', 'Deliveries from queues', totals.delivered],
-    ['global_messages_redelivered_total', 'Deliveries that may be repeats', totals.redelivered],
-    ['message_size_bytes_sum', 'Bytes of the bodies from publishers', traffic.bodyBytes],
-    ['message_size_bytes_count', 'Messages from publishers', traffic.received],
+    ...messageRowsOf(broker),
   ]
   const { brokerClusterName, brokerName } = broker.settings
   const identity = {
@@ -72,19 +71,43 @@ export async function metricsOfRabbitmq(
   ]
 }
 
+function messageRowsOf({ hosts: { traffic }, queues: { totals } }: Broker): Row[] {
+  const manual = traffic.manualOf(totals)
+  return [
+    ['global_messages_received_total', 'Messages from publishers', traffic.received],
+    ['global_messages_routed_total', 'Those, once for each of their queues', traffic.routed],
+    ['global_messages_unroutable_dropped_total', 'Those without a destination', traffic.dropped],
+    ['global_messages_unroutable_returned_total', 'The same with mandatory', traffic.returned],
+    ['global_messages_received_confirm_total', 'Messages in confirm mode', traffic.confirmsAsked],
+    ['global_messages_confirmed_total', 'Confirmed messages', traffic.confirmed],
+    ['global_messages_acknowledged_total', 'Acknowledged messages', manual.acked],
+    ['global_messages_delivered_consume_manual_ack_total', 'Deliveries to consumers', manual.pushed],
+    ['global_messages_delivered_consume_auto_ack_total', 'The same with no-ack', traffic.pushedWithoutAck],
+    ['global_messages_delivered_get_manual_ack_total', 'Deliveries by basic.get', traffic.got],
+    ['global_messages_delivered_get_auto_ack_total', 'The same with no-ack', traffic.gotWithoutAck],
+    ['global_messages_get_empty_total', 'basic.get at an empty queue', traffic.gotNothing],
+    ['global_messages_delivered_total', 'Deliveries from queues', totals.delivered],
+    ['global_messages_redelivered_total', 'Deliveries that may be repeats', totals.redelivered],
+    ['message_size_bytes_sum', 'Bytes of the bodies from publishers', traffic.bodyBytes],
+    ['message_size_bytes_count', 'Messages from publishers', traffic.received],
+  ]
+}
+
 async function clientsOf({
   host,
   hosts,
-}: Broker): Promise<Record<'opened' | 'connections' | 'channels', number>> {
+}: Broker): Promise<Record<'opened' | 'connections' | 'channels' | 'publishers', number>> {
   const slices = new WorkSlices(host.clock, 4096)
   // read together, or the number of closed ones could fall
   const [open, opened] = [[...hosts.connections()], hosts.traffic.connectionsOpened]
-  let channels = 0
-  for (const connection of open) {
-    channels += connection.facts().channelCount
-    if (slices.isDue()) await slices.pause()
-  }
-  return { opened, connections: open.length, channels }
+  let [channels, publishers] = [0, 0]
+  for (const connection of open)
+    for (const { hasPublished } of connection.channels()) {
+      channels++
+      if (hasPublished) publishers++
+      if (slices.isDue()) await slices.pause()
+    }
+  return { opened, connections: open.length, channels, publishers }
 }
 
 /** The board asks for the bounds as Prometheus 3 stores them, such as `100.0` and `1e+06`. */

@@ -9,7 +9,11 @@ const INCREASES = {
   connections_opened_total: 2,
   connections_closed_total: 1,
   channels: 2,
+  channels_opened_total: 3,
+  channels_closed_total: 1,
+  global_publishers: 1,
   queues: 2,
+  queues_declared_total: 4,
   queues_created_total: 3,
   queues_deleted_total: 1,
   queue_messages_ready: 7,
@@ -17,6 +21,16 @@ const INCREASES = {
   global_consumers: 2,
   global_messages_received_total: 14,
   global_messages_routed_total: 14,
+  global_messages_unroutable_dropped_total: 4,
+  global_messages_unroutable_returned_total: 3,
+  global_messages_received_confirm_total: 14,
+  global_messages_confirmed_total: 14,
+  global_messages_acknowledged_total: 4,
+  global_messages_delivered_consume_manual_ack_total: 2,
+  global_messages_delivered_consume_auto_ack_total: 0,
+  global_messages_delivered_get_manual_ack_total: 5,
+  global_messages_delivered_get_auto_ack_total: 1,
+  global_messages_get_empty_total: 1,
   global_messages_delivered_total: 8,
   global_messages_redelivered_total: 1,
   message_size_bytes_count: 14,
@@ -105,6 +119,11 @@ async function checkApi(api) {
   assert.ok((await get(`nodes/${node.name}/memory`)).memory.total.rss > 0)
   const { publish_in, publish_out } = (await get('exchanges/watched/x')).message_stats
   assert.deepEqual([publish_in, publish_out], [14, 14])
+  const stats = (await get('overview')).message_stats
+  assert.deepEqual(
+    [stats.drop_unroutable, stats.return_unroutable, stats.redeliver, stats.deliver],
+    [4, 3, 1, 2],
+  )
   const [classic, quorum] = await get('queues/watched')
   assert.equal(classic.head_message_timestamp, 1005)
   assert.equal(quorum.delivery_limit, 20)

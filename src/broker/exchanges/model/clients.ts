@@ -41,6 +41,7 @@ export interface ConnectionFacts {
 
 export interface ChannelFacts {
   readonly number: number
+  readonly hasPublished?: boolean
   readonly mode: 'plain' | 'confirm' | 'transaction'
   readonly prefetch: number
   readonly globalPrefetch: number

@@ -80,6 +80,7 @@ export class Channel extends ChannelOutput {
     const isReply = parts.broker.hosts.replies.route(host.name, message)
     if (isMandatory && !isReply && !(outcome & ROUTED)) {
       const { exchange, key: routingKey } = message
+      parts.broker.hosts.traffic.returned++
       this.send('basic.return', {
         replyCode: REPLY_CODES.NO_ROUTE,
         replyText: 'NO_ROUTE',
@@ -122,6 +123,7 @@ export class Channel extends ChannelOutput {
     const { confirms, consuming, transaction } = this
     return {
       number: this.number,
+      hasPublished: this.hasPublished,
       mode: (confirms && 'confirm') ?? (transaction && 'transaction') ?? 'plain',
       prefetch: consuming?.prefetch ?? 0,
       globalPrefetch: consuming?.globalPrefetch ?? 0,

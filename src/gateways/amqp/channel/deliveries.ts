@@ -130,11 +130,13 @@ export class Deliveries implements ConsumerOwner {
           routingKey: message.key,
           messageCount: queues.statusOf(queue).ready,
         })
+        if (output.isOpen) output.session.parts.broker.hosts.traffic[needsAck ? 'got' : 'gotWithoutAck']++
         if (output.isOpen) this.#sendContent(message, delivery, holder)
         else delivery.release(false)
         done()
       },
       empty: () => {
+        output.session.parts.broker.hosts.traffic.gotNothing++
         output.send('basic.get-empty')
         done()
       },
@@ -143,6 +145,7 @@ export class Deliveries implements ConsumerOwner {
 
   deliver(consumerTag: string, message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {
     if (holder) this.#heldCount++
+    else this.output.session.parts.broker.hosts.traffic.pushedWithoutAck++
     this.output.frames().deliver(consumerTag, ++this.#lastTag, delivery.isRedelivered, message)
     this.#sendContent(message, delivery, holder)
   }

@@ -153,6 +153,7 @@ export class OpenSession implements InputOwner, HostConnection {
     this.#isEnded = true
     this.window.close()
     const works = Array.from(this.inputs.values(), (input) => input.end(verdict))
+    this.parts.broker.hosts.traffic.channelsClosed += this.inputs.size
     this.inputs.clear()
     return [...works, this.host.disconnect(this)].filter((work) => work !== undefined)
   }
@@ -181,7 +182,7 @@ export class OpenSession implements InputOwner, HostConnection {
   }
 
   remove(number: number): void {
-    this.inputs.delete(number)
+    if (this.inputs.delete(number)) this.parts.broker.hosts.traffic.channelsClosed++
     this.peer.chargeOf('consumers').count(-CHANNEL_BYTES)
   }
 
@@ -229,6 +230,7 @@ export class OpenSession implements InputOwner, HostConnection {
     charge.count(CHANNEL_BYTES)
     const input = new ChannelInput(this, number)
     this.inputs.set(number, input)
+    this.parts.broker.hosts.traffic.channelsOpened++
     input.channel.send('channel.open-ok')
   }
 }

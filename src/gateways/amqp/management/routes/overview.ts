@@ -71,10 +71,26 @@ async function overview(call: Call): Promise<HttpResponse> {
     ...(call.hasRole('monitor') && {
       node,
       listeners: listenersOf(call),
-      message_stats: messageStats(broker.queues.totals, broker.hosts.rates.total()),
+      message_stats: totalStats(call),
     }),
   }
   return one(call, (await otherParts<Table>(call)).reduce(sumOf, own))
+}
+
+function totalStats({ broker: { hosts, queues } }: Call): Table {
+  const [{ traffic }, { totals }] = [hosts, queues]
+  return {
+    ...messageStats(totals, hosts.rates.total()),
+    deliver: traffic.manualOf(totals).pushed,
+    deliver_no_ack: traffic.pushedWithoutAck,
+    get: traffic.got,
+    get_no_ack: traffic.gotWithoutAck,
+    get_empty: traffic.gotNothing,
+    redeliver: totals.redelivered,
+    confirm: traffic.confirmed,
+    drop_unroutable: traffic.dropped,
+    return_unroutable: traffic.returned,
+  }
 }
 
 /** Adds the numbers of another group. All other fields describe this one. */
