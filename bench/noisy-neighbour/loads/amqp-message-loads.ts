@@ -23,7 +23,8 @@ async function readWithoutAck(
   // a quorum queue gives a consumer without a prefetch only 2,000
   const consumerCount = type === 'quorum' ? Math.ceil(count / 2000) : 1
   for (const [index, reader] of readers.entries())
-    for (let left = consumerCount; left > 0; left--) reader.send('basic.consume', { queue: `unacked-${index}` })
+    for (let left = consumerCount; left > 0; left--)
+      reader.send('basic.consume', { queue: `unacked-${index}` })
   await receive(run, readers, count * queueCount)
   return readers
 }

@@ -230,6 +230,19 @@ describe('a message that a consumer of JMS gives up', () => {
     assert.throws(() => s.policy('p', { 'jms-dead-letter-queue': '{queue}' }), /not a valid/)
   })
 
+  it('has the same rules in a quorum queue that JMS has created', async (t) => {
+    const s = new Scene(t)
+    const queue = s.queue('q', { ...QUORUM, ...JMS, 'x-message-ttl': 1000 })
+    await s.send('q', '195')
+    assert.equal(await s.bodies('q'), '195')
+    s.policy('p', { 'jms-priorities': true })
+    assert.equal(await s.bodies('q'), '951')
+    await s.pass(1000)
+    await s.failing(queue, (delivery) => delivery.requeue())
+    await s.send('q', 'a')
+    assert.deepEqual([await s.bodies(DLQ), queue.delivered], ['951a', 10])
+  })
+
   it('is dropped as in RabbitMQ if another consumer rejects it', async (t) => {
     const s = new Scene(t)
     s.consume(s.queue('q'), (_, delivery) => delivery.reject())

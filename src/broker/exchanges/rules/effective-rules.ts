@@ -1,6 +1,6 @@
 import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
 import type { QueueRules } from '../../queues/model/queue-rules.ts'
-import type { AppliedPolicies } from '../model/definitions.ts'
+import type { AppliedPolicies, QueueType } from '../model/definitions.ts'
 import type { Table, Value } from '../model/table.ts'
 import { JMS_RETURNS_MAX, type JmsRules, jmsRulesOf, type RuleContext } from './jms-rules.ts'
 import type { Declaration } from './queue-arguments.ts'
@@ -20,7 +20,7 @@ export class EffectiveRules implements QueueRules {
   readonly isUsedWhileHeld: boolean
   readonly countMax: number
   readonly bytesMax: number
-  readonly overflow: QueueRules['overflow'] = 'dropOldest'
+  readonly overflow: QueueRules['overflow']
   readonly mayOvershoot: boolean
   readonly ignoresPriority: boolean
   readonly overtakesMax: number
@@ -39,6 +39,8 @@ export class EffectiveRules implements QueueRules {
   /** Arguments and policies together, by policy key. */
   readonly settings: Table
   readonly #isQuorum: boolean
+  /** A JMS queue stores its messages by priority in any case, so that a policy can reorder its backlog. */
+  readonly #levels: 'jms' | QueueType
   readonly #priorityMax: number
 
   constructor(declaration: Declaration, policies: AppliedPolicies, context: RuleContext) {
@@ -47,8 +49,9 @@ export class EffectiveRules implements QueueRules {
     const jms = jmsRulesOf(declaration, settings, context)
     this.jms = jms
     this.#isQuorum = isQuorum
-    this.#priorityMax = limitOf(settings['max-priority'] ?? (this.#hasJmsLevels ? JMS_PRIORITY_MAX : 0))
-    this.ignoresPriority = !isQuorum && !jms.hasPriorities && settings['max-priority'] === undefined
+    this.#levels = jms.isJmsQueue || jms.hasPriorities ? 'jms' : declaration.type
+    this.#priorityMax = limitOf(settings['max-priority'] ?? (this.#levels === 'jms' ? JMS_PRIORITY_MAX : 0))
+    this.ignoresPriority = this.#levels !== 'quorum' && !jms.hasPriorities && !('max-priority' in settings)
     this.policies = policies
     this.settings = settings
     this.ttlMs = limitOf(settings['message-ttl'])
@@ -56,15 +59,14 @@ export class EffectiveRules implements QueueRules {
     this.isUsedWhileHeld = isQuorum
     this.countMax = limitOf(settings['max-length'])
     this.bytesMax = limitOf(settings['max-length-bytes'])
-    if (settings.overflow === 'reject-publish') this.overflow = 'refuse'
-    if (settings.overflow === 'reject-publish-dlx' && !isQuorum) this.overflow = 'refuseAsDeadLetter'
+    this.overflow = overflowOf(settings, isQuorum)
     this.mayOvershoot = isQuorum
-    this.overtakesMax = isQuorum ? QUORUM.overtakesMax : NO_LIMIT
+    this.overtakesMax = this.#levels === 'quorum' ? QUORUM.overtakesMax : NO_LIMIT
     this.servesOnArrival = !jms.isJmsQueue
     if (settings['single-active-consumer']) this.singleConsumer = isQuorum ? 'highest' : 'oldest'
     this.flagsOnlyReturns = jms.isJmsQueue
     this.returnsMax = returnsMaxOf(settings, jms, isQuorum)
-    this.hasOwnReturnsMax = isQuorum || jms.returnsMax !== undefined
+    this.hasOwnReturnsMax = hasOwnLimit(settings, jms, isQuorum)
     this.countsReturns = isQuorum || jms.isJmsQueue || this.returnsMax < NO_LIMIT
     this.requeuesAtBack = isQuorum && this.returnsMax === NO_LIMIT
     this.hasDeadLetters =
@@ -77,8 +79,10 @@ export class EffectiveRules implements QueueRules {
   }
 
   levelOf(given: number, lacksPriority = false): number {
-    const priority = lacksPriority && this.#hasJmsLevels ? DEFAULT_PRIORITY : given
-    return this.#isQuorum ? Number(priority >= QUORUM.highFrom) : Math.min(priority, this.#priorityMax)
+    const priority = lacksPriority && this.#levels === 'jms' ? DEFAULT_PRIORITY : given
+    return this.#levels === 'quorum'
+      ? Number(priority >= QUORUM.highFrom)
+      : Math.min(priority, this.#priorityMax)
   }
 
   /** Describes the settings that have no effect in this combination, as in RabbitMQ. */
@@ -93,11 +97,15 @@ export class EffectiveRules implements QueueRules {
       conflicts.push('dead-letter-routing-key requires dead-letter-exchange')
     return conflicts
   }
+}
 
-  /** A JMS queue always stores its messages by priority, so that a policy can reorder its backlog. */
-  get #hasJmsLevels(): boolean {
-    return this.jms.isJmsQueue || this.jms.hasPriorities
-  }
+function overflowOf({ overflow }: Table, isQuorum: boolean): QueueRules['overflow'] {
+  if (overflow === 'reject-publish-dlx' && !isQuorum) return 'refuseAsDeadLetter'
+  return overflow === 'reject-publish' ? 'refuse' : 'dropOldest'
+}
+
+function hasOwnLimit(settings: Table, jms: JmsRules, isQuorum: boolean): boolean {
+  return (isQuorum && !jms.isJmsQueue) || (settings['delivery-limit'] ?? jms.returnsMax) !== undefined
 }
 
 function returnsMaxOf(settings: Table, jms: JmsRules, isQuorum: boolean): number {

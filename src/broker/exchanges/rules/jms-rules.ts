@@ -1,5 +1,5 @@
 import { JMS_ARGUMENT } from '../model/jms-format.ts'
-import { NO_FIELDS, type Table } from '../model/table.ts'
+import { NO_FIELDS, type Table, type Value } from '../model/table.ts'
 import type { Declaration } from './queue-arguments.ts'
 
 export const DEAD_LETTER_QUEUE_ARGUMENT = 'x-jms-dead-letter-queue'
@@ -39,28 +39,31 @@ export interface RuleContext {
 
 export function jmsRulesOf(declaration: Declaration, settings: Table, context: RuleContext): JmsRules {
   const { allowsNewRules, isLast } = context
-  const kind = declaration.type === 'classic' ? declaration.arguments[JMS_ARGUMENT] : undefined
+  const kind = declaration.arguments[JMS_ARGUMENT]
   const isJmsQueue = kind !== undefined
   const keys = isJmsQueue || allowsNewRules ? settings : NO_FIELDS
-  const {
-    'jms-dead-letter-queue': given,
-    'jms-delivery-limit': limit,
-    'jms-priorities': hasPriorities,
-  } = keys
-  let name = String(given ?? DEFAULT_DEAD_LETTER_QUEUE)
-  // short-lived queues would leave ever more dead-letter queues behind
-  if (name.includes(PLACEHOLDER) && !declaration.isDurable) name = DEFAULT_DEAD_LETTER_QUEUE
-  let returnsMax = typeof limit === 'number' ? limit - 1 : undefined
-  if (isLast || limit === -1) returnsMax = Number.POSITIVE_INFINITY
+  const { 'jms-dead-letter-queue': name, 'jms-delivery-limit': limit, 'jms-priorities': hasPriorities } = keys
   return {
     isJmsQueue,
     isSubscription: kind === 'subscription' || kind === 'shared',
     dropsExpired: !declaration.isDurable && kind !== 'queue',
-    deadLetterQueue: isLast || name === '' ? undefined : name,
-    isForAllDeaths: isJmsQueue || (given ?? limit) !== undefined,
-    returnsMax,
+    deadLetterQueue: isLast
+      ? undefined
+      : deadLetterRuleOf(String(name ?? DEFAULT_DEAD_LETTER_QUEUE), declaration),
+    isForAllDeaths: isJmsQueue || (name ?? limit) !== undefined,
+    returnsMax: returnsMaxOf(isLast ? -1 : limit),
     hasPriorities: allowsNewRules ? hasPriorities === true : isJmsQueue,
   }
+}
+
+function deadLetterRuleOf(name: string, { isDurable }: Declaration): string | undefined {
+  // short-lived queues would leave ever more dead-letter queues behind
+  return name.includes(PLACEHOLDER) && !isDurable ? DEFAULT_DEAD_LETTER_QUEUE : name || undefined
+}
+
+function returnsMaxOf(deliveryLimit: Value | undefined): number | undefined {
+  if (typeof deliveryLimit !== 'number') return undefined
+  return deliveryLimit < 0 ? Number.POSITIVE_INFINITY : deliveryLimit - 1
 }
 
 /** The dead-letter queue of one queue. @param rule see `JmsRules.deadLetterQueue` */

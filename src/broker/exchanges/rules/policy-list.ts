@@ -53,13 +53,7 @@ export class PolicyList {
     this.#ranked = undefined
   }
 
-  /** Returns the matching policy with the highest priority, and of those the first by name. */
-  match(target: PolicyTarget, name: string): Policy | undefined {
-    const [first] = this.matches(target, name)
-    return first
-  }
-
-  /** In the order of `match`. */
+  /** The highest priority first, and then by name. */
   *matches(target: PolicyTarget, name: string): Iterable<Policy> {
     this.#ranked ??= [...this.#byName.values()].sort(
       ({ policy: a }, { policy: b }) => b.priority - a.priority || (a.name < b.name ? -1 : 1),

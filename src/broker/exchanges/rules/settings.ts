@@ -58,7 +58,7 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     'consumer-timeout': { check: COUNT, policy: 'user', isLoose: true },
     jms: {
       check: oneOf(['queue', 'temporary', 'subscription', 'shared'], 'invalid_jms_kind'),
-      types: ['classic'],
+      types: QUEUES,
       isLoose: true,
     },
     'jms-interest': { check: () => undefined, types: ['classic'], isLoose: true },

@@ -40,10 +40,8 @@ export function acknowledge({ client, consumers, ids, transactions }: ClientStat
   const isSingle = kind === ACKS.individual || (given === undefined && count === 1)
   const first = isSingle ? last : ownTag(given, client.dispatch.tag)
   const held = consumer?.source.held
-  // if the clock of the client is ahead, the message would return to it until it expires here too
-  const isEarly = kind === ACKS.expired && (held?.returnCountOf(last) ?? 0) >= JMS_RETURNS_MAX
-  const verdict = isEarly ? 'rejected' : VERDICTS[kind]
-  const cause = kind === ACKS.poison ? readCause(reader) : undefined
+  const verdict = verdictOf(kind, held, last)
+  const cause = readCause(reader)
   consumer?.free(first, last)
   if (!verdict || consumer?.source.order.isBrowser) return
   const transaction = transactions.get(transactionId)
@@ -58,7 +56,13 @@ export function acknowledge({ client, consumers, ids, transactions }: ClientStat
     )
 }
 
-/** As Java prints an exception. Versions of OpenWire before 7 have none. */
+function verdictOf(kind: number, held: HeldMessages | undefined, tag: number): Verdict | undefined {
+  // if the clock of the client is ahead, the message would return to it until it expires here too
+  const isEarly = kind === ACKS.expired && (held?.returnCountOf(tag) ?? 0) >= JMS_RETURNS_MAX
+  return isEarly ? 'rejected' : VERDICTS[kind]
+}
+
+/** As Java prints an exception. Only a poison ack has one, and only since version 7 of OpenWire. */
 function readCause(reader: Reader): string | undefined {
   const cause = reader.at < reader.end ? throwable.read(reader) : undefined
   return cause && `${cause.name}: ${cause.text ?? ''}`.slice(0, CAUSE_LENGTH_MAX)
