@@ -289,7 +289,7 @@ export class Broker extends Lifecycle {
       memory: this.memory,
       random: random.fork('hosts'),
       useJms: () => store.features.use(JMS),
-      useFlags: () => store.features.use(QUEUE_RULES),
+      useQueueRules: () => store.features.use(QUEUE_RULES),
     })
     const { confirmations, deletions, hosts, queues: engine, quotas } = this
     const { starts } = retained

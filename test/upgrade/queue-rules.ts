@@ -10,7 +10,7 @@ import { V0_12 } from './releases.ts'
 import { consumed, withChannel } from './samples/amqp.ts'
 import type { Scenario } from './scenario.ts'
 
-const QUEUES = { jms: { 'x-jms': 'queue' }, timed: {}, plain: {} }
+const QUEUES = { jms: { 'x-jms': 'queue' }, timed: {}, quorum: { 'x-queue-type': 'quorum' }, plain: {} }
 
 export const queueRuleScenarios: readonly Scenario[] = [
   { release: V0_12, name: 'keeps the rules of its queues until cluster upgrade, which lists them', run },
@@ -24,6 +24,9 @@ async function run(t: TestContext): Promise<void> {
   const setTtl = (status: number, ttlMs: number): Promise<unknown> =>
     api.expect(status, 'guest PUT policies/%2F/p', { pattern: 'timed', definition: { 'message-ttl': ttlMs } })
   await setTtl(201, 3_600_000)
+  // it begins to match with the upgrade
+  const definition = { 'jms-delivery-limit': 5, 'message-ttl': 1 }
+  await api.expect(201, 'guest PUT policies/%2F/keys', { pattern: 'quorum', definition })
   await withChannel(url, async (channel) => {
     for (const [queue, table] of Object.entries(QUEUES)) {
       await channel.assertQueue(queue, { arguments: table })
@@ -38,17 +41,18 @@ async function run(t: TestContext): Promise<void> {
   })
   const cli = new TestCli(broker)
   const { out } = await cli.run('cluster', 'upgrade', '--dry-run')
-  assert.deepEqual(out.match(/queue '\w+'/g), ["queue 'jms'", "queue 'timed'"])
+  assert.deepEqual(out.match(/queue '\w+'/g), ["queue 'jms'", "queue 'quorum'", "queue 'timed'"])
   await cli.json('cluster', 'upgrade', '--yes')
   await setTtl(204, 1)
   for (const [queue, restarts] of [
     ['jms', false],
+    ['quorum', false],
     ['timed', true],
   ] as const) {
     if (restarts) await broker.kill().then(() => broker.start())
     await withChannel(url, async (channel) => {
       const bodies = await consumed(channel, queue)
-      await eventually(async () => assert.deepEqual(bodies, ['1', '9', '5']))
+      await eventually(async () => assert.equal(bodies.join(''), queue === 'quorum' ? '951' : '195'))
     })
   }
 }

@@ -61,6 +61,7 @@ async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan
   const { address, ignoresAbsent, isForTables, level } = plan
   const fields = { level, isForTables, ignoresAbsent, isDryRun: true, adoptsRetention: true }
   const adoptions: Adoption[] = []
+  const queueChanges: string[] = []
   try {
     for (;;) {
       const afterTopic = adoptions.at(-1)?.topic
@@ -71,7 +72,7 @@ async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan
       const page = decodeAdoptions(body)
       const { hasDeletedEarly } = extFields
       const fullDisk = hasDeletedEarly ? { hasDeletedEarly: hasDeletedEarly === 'true' } : undefined
-      const queueChanges: string[] = JSON.parse(extFields.queueChanges ?? '[]')
+      pushAll(queueChanges, JSON.parse(extFields.queueChanges ?? '[]'))
       if (page.length === 0)
         return { ...plan, fullDisk, queueChanges, ...(adoptions.length > 0 && { state: 'ready', adoptions }) }
       pushAll(adoptions, page)

@@ -2,9 +2,9 @@ import { policyBytesOf } from './estimates.ts'
 import type { HostState } from './host-state.ts'
 import type { Change, PolicyKind } from './model/change.ts'
 import type { Policy } from './model/definitions.ts'
-import { NO_FIELDS, type Table } from './model/table.ts'
+import { isEqual, NO_FIELDS, type Table } from './model/table.ts'
 import { inertSettings } from './rules/inert-settings.ts'
-import { hasJmsSetting } from './rules/jms-rules.ts'
+import { hasJmsSetting, namesOwnQueues } from './rules/jms-rules.ts'
 import { checkPolicy, type PolicyTarget } from './rules/policy-list.ts'
 
 /** A policy may grow by this much in a full broker too, so that an operator can add a limit to it. */
@@ -41,7 +41,9 @@ export class HostPolicies {
     const policy = { name, pattern, applyTo, priority, definition }
     checkPolicy(this.#kind, policy)
     if (hasJmsSetting(definition)) this.#state.parts.useJms()
+    if (namesOwnQueues(definition)) this.#state.parts.useQueueRules()
     const before = this.find(name)
+    if (before && isEqual({ ...before }, policy)) return false
     const addedBytes = policyBytesOf(policy) - (before ? policyBytesOf(before) + SMALL_CHANGE_BYTES : 0)
     if (addedBytes > 0) this.#state.parts.memory.admit('definitions', addedBytes)
     this.#record(['+policy', this.#kind, policy], definition)

@@ -12,7 +12,7 @@ import type { Streams } from './model/host-extension.ts'
 import type { Table } from './model/table.ts'
 import { QueueOwners } from './queue-owners.ts'
 import { EffectiveRules } from './rules/effective-rules.ts'
-import { hasJmsSetting } from './rules/jms-rules.ts'
+import { hasJmsSetting, namesOwnQueues } from './rules/jms-rules.ts'
 import {
   checkConsumer,
   checkNewQueue,
@@ -226,7 +226,11 @@ export class HostQueues {
     checkNewQueue(this.#titleOf(name), declaration)
     if (this.count >= limit)
       throw unmet(`cannot declare queue '${name}': queue limit in vhost '${space}' (${limit}) is reached`)
-    if (hasJmsSetting(declaration.arguments, 'x-')) this.#state.parts.useJms()
+    if (hasJmsSetting(declaration.arguments, 'x-')) {
+      this.#state.parts.useJms()
+      if (declaration.type !== 'classic' || namesOwnQueues(declaration.arguments, 'x-'))
+        this.#state.parts.useQueueRules()
+    }
     let lifetime: QueueShape['lifetime'] = isDurable ? 'durable' : 'transient'
     if (isExclusive) lifetime = 'connection'
     const queue = this.#engine.create(name, {

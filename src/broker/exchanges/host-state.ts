@@ -57,6 +57,8 @@ export interface HostParts {
   emptied(host: string, exchange: string): void
   /** Called before a setting of JMS is stored. @throws MqError below its feature level */
   useJms(): void
+  /** The same for a setting that 0.12.0 would ignore or misread. */
+  useQueueRules(): void
   extension(): HostExtension | undefined
   /** Adds a change to the journal, and applies it. */
   record(host: string, change: Change): void
@@ -68,7 +70,8 @@ export class HostState {
   readonly parts: HostParts
   readonly graph: BindingGraph
   readonly rules: RuleBook
-  readonly #exchanges = new Map(BUILT_IN.map((exchange) => [exchange.name, exchange]))
+  /** Has copies, because the counts of messages are kept by object. */
+  readonly #exchanges = new Map(BUILT_IN.map((exchange) => [exchange.name, { ...exchange }]))
   readonly exchanges: ReadonlyMap<string, ExchangeDefinition> = this.#exchanges
   settings = DEFAULT_SETTINGS
   /** Empty unless the catalogue has placed the host here. */
@@ -170,7 +173,7 @@ export class HostState {
     for (const kind of ['policy', 'operatorPolicy'] as const)
       for (const policy of this.rules.lists[kind].all()) yield ['+policy', kind, policy]
     for (const exchange of this.#exchanges.values())
-      if (!BUILT_IN.includes(exchange)) yield ['+exchange', exchange]
+      if (!BUILT_IN.some(({ name }) => name === exchange.name)) yield ['+exchange', exchange]
     for (const link of this.graph.all()) yield ['+binding', rowOf(link)]
   }
 

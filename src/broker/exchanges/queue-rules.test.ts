@@ -50,7 +50,7 @@ class Scene extends TestHosts {
 
   upgrade(): void {
     this.fixture.broker.store.features.upgrade(RELEASE.level)
-    this.fixture.broker.queues.refreshRules()
+    this.hosts.adoptNewRules()
   }
 }
 
@@ -252,6 +252,26 @@ describe('a message that a consumer of JMS gives up', () => {
 })
 
 describe('feature level 12', () => {
+  it('is needed for settings that 0.12.0 would misread', async (t) => {
+    const s = await atLevel11(t)
+    const own = 'DLQ.{queue}'
+    assert.throws(() => s.policy('p', { 'jms-dead-letter-queue': own }), /queue-rules needs feature level 12/)
+    for (const table of [{ 'x-jms-dead-letter-queue': own }, { ...JMS, ...QUORUM }])
+      assert.throws(() => s.queue('q', table), /queue-rules needs feature level 12/)
+  })
+
+  it('lets no policy that begins to match expire a backlog', async (t) => {
+    const s = await atLevel11(t)
+    s.policy('p', { 'jms-delivery-limit': 5, 'message-ttl': 1 })
+    await s.send(s.queue('q', QUORUM).name, 'ab')
+    await s.pass(1000)
+    s.upgrade()
+    await s.send('q', 'c')
+    await s.restart()
+    await s.pass(1000)
+    assert.deepEqual((await s.join(s.queue('q', QUORUM), {})).bodies, ['a', 'b'])
+  })
+
   it('changes order, policy keys and times to live only with the upgrade, which lists the queues', async (t) => {
     const s = await atLevel11(t)
     s.policy('keys', { 'jms-dead-letter-queue': 'dead', 'jms-delivery-limit': 2 }, { pattern: '^keyed' })
@@ -268,8 +288,8 @@ describe('feature level 12', () => {
     assert.deepEqual(runToEnd(findingRuleChanges(s.hosts.all())), [
       "queue 'jms' in vhost '/': it delivers in the order of arrival, unless a policy sets jms-priorities.",
       "queue 'keyed' in vhost '/': dead letters without an exchange go to dead; a message dies after 2 deliveries.",
-      "queue 'keyed-quorum' in vhost '/': the policy keys begins to apply; dead letters without an exchange go to dead; a message dies after 2 deliveries.",
-      "queue 'timed' in vhost '/': its messages keep their time to live if the policy changes.",
+      "queue 'keyed-quorum' in vhost '/': the policy keys begins to apply, so its keys become jms-dead-letter-queue, jms-delivery-limit; dead letters without an exchange go to dead; a message dies after 2 deliveries.",
+      "queue 'timed' in vhost '/': its stored messages keep their present time to live, whatever a policy sets.",
     ])
     assert.equal(s.fixture.broker.store.features.state.format, 10)
 

@@ -6,32 +6,38 @@ import type { EffectiveRules } from './rules/effective-rules.ts'
 import { deadLetterQueueOf } from './rules/jms-rules.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
-const LISTED_MAX = 1000
+/** The list must fit into the header of a response. */
+const BYTES_MAX = 100_000
 
 /** @returns a sentence for each queue */
 export function* findingRuleChanges(hosts: readonly VirtualHost[]): Steps<string[]> {
   const lines: string[] = []
-  let count = 0
+  let [bytes, unlisted] = [0, 0]
   for (const { name, queues, state } of hosts)
     for (const queue of queues.all()) {
       const changes = changesOf(queue, state.rules.rulesOf(queue, false), state.rules.rulesOf(queue, true))
-      if (changes.length > 0 && ++count <= LISTED_MAX)
-        lines.push(`${titleOf('queue', queue.name, name)}: ${changes.join('; ')}.`)
       yield
+      if (changes.length === 0) continue
+      const line = `${titleOf('queue', queue.name, name)}: ${changes.join('; ')}.`
+      bytes += Buffer.byteLength(JSON.stringify(line))
+      if (bytes <= BYTES_MAX) lines.push(line)
+      else unlisted++
     }
   lines.sort()
-  return count > LISTED_MAX ? [...lines, `${count - LISTED_MAX} more queues change.`] : lines
+  return unlisted > 0 ? [...lines, `${unlisted} more queues change.`] : lines
 }
 
 function changesOf(queue: Queue, before: EffectiveRules, after: EffectiveRules): string[] {
   const changes: string[] = []
   const { jms, policies, returnsMax } = after
-  const lists = queue.lists().filter(({ count }) => count > 0)
   for (const kind of ['policy', 'operatorPolicy'] as const)
-    if (policies[kind] !== before.policies[kind]) changes.push(`the policy ${policies[kind]} begins to apply`)
-  if (lists.length > 0 && 'message-ttl' in policies.definition)
-    changes.push('its messages keep their time to live if the policy changes')
-  if (queue.lists().length > 1 && after.ignoresPriority && !before.ignoresPriority)
+    if (policies[kind] !== before.policies[kind])
+      changes.push(
+        `the policy ${policies[kind]} begins to apply, so its keys become ${Object.keys(policies.definition).join(', ')}`,
+      )
+  if (queue.lists().some(({ count }) => count > 0) && 'message-ttl' in policies.definition)
+    changes.push('its stored messages keep their present time to live, whatever a policy sets')
+  if (queue.shape.lifetime === 'durable' && after.ignoresPriority && !before.ignoresPriority)
     changes.push('it delivers in the order of arrival, unless a policy sets jms-priorities')
   if (jms.isForAllDeaths && !before.jms.isForAllDeaths && jms.deadLetterQueue !== undefined)
     changes.push(

@@ -27,14 +27,12 @@ import { VirtualHost } from './virtual-host.ts'
 /** Marks the changes of virtual hosts in the engine's journal. */
 const DEFINITION_KIND = 1
 
-interface HostsParts extends Pick<HostParts, 'memory' | 'useJms'> {
+interface HostsParts extends Pick<HostParts, 'memory' | 'useJms' | 'useQueueRules'> {
   readonly engine: QueueEngine
   readonly clock: Clock
   readonly log: Logger
   readonly random: Random
   readonly scope: Scope
-  /** Called before a flag of a host is stored. @throws MqError below its feature level */
-  useFlags(): void
 }
 
 /** The virtual hosts of this broker group, and their link to the queue engine. See docs/internals/exchanges.md. */
@@ -136,8 +134,17 @@ export class VirtualHosts {
   /** Returns settings that may be stored. @throws MqError */
   changed(name: string, before: HostSettings | undefined, changes: Partial<HostSettings>): HostSettings {
     const settings = changedHost(name, before ?? DEFAULT_SETTINGS, changes)
-    if (settings.isProtected || settings.isTraced) this.#parts.useFlags()
+    if (settings.isProtected || settings.isTraced) this.#parts.useQueueRules()
     return settings
+  }
+
+  /** Called when the feature level has risen. A policy that begins to match must not expire stored messages. */
+  adoptNewRules(): void {
+    const { engine } = this.#parts
+    for (const { name, state } of this.#hosts.values())
+      if (state.rules.hasKey('message-ttl'))
+        engine.keepTtls(name, (queue) => state.rules.rulesOf(queue, false))
+    engine.refreshRules()
   }
 
   /** Called before a client creates a host. @throws MqError outOfMemory */
@@ -148,7 +155,9 @@ export class VirtualHosts {
   /** Follows an entry of the catalogue that places a host here. */
   take(name: string, { carried = '[]', id, settings }: HostEntry): void {
     if (!settings) return
-    this.put(name, { isProtected: false, isTraced: false, ...settings })
+    const flags = { isProtected: false, isTraced: false }
+    // the group that has written the entry can have a higher level
+    this.put(name, { ...flags, ...settings, ...(!this.#parts.engine.allowsNewRules && flags) })
     const { state } = this.#ensure(name)
     if (state.id === id) return
     const changes: Change[] = [...JSON.parse(carried), ['+id', id]]

@@ -79,6 +79,11 @@ export function isLastQueue(name: string, { deadLetterQueue: rule = '' }: JmsRul
   return at >= 0 && name.startsWith(rule.slice(0, at)) && name.endsWith(rule.slice(at + PLACEHOLDER.length))
 }
 
+/** Whether queue arguments or policy keys give each queue its own dead-letter queue. */
+export function namesOwnQueues(table: Table, prefix = ''): boolean {
+  return String(table[`${prefix}jms-dead-letter-queue`]).includes(PLACEHOLDER)
+}
+
 /** Whether queue arguments or policy keys need the feature `jms`. */
 export function hasJmsSetting(table: Table, prefix = ''): boolean {
   return ['jms', 'jms-dead-letter-queue', 'jms-delivery-limit'].some(

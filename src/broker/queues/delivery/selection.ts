@@ -105,7 +105,8 @@ export class Selection {
   /** Called when a consumer has come or left. */
   changed(consumer: Receiver): void {
     for (const { scans } of this.#lists.values()) scans.delete(consumer)
-    this.groups.freeAll(this.#consumers.grouper && consumer)
+    if (!this.#consumers.grouper) this.groups.freeAll()
+    else if (!this.#consumers.has(consumer)) this.groups.freeAll(consumer)
   }
 
   #ownersOf(hash: number): readonly Receiver[] {

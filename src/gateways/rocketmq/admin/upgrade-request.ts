@@ -12,6 +12,9 @@ import { type Upgrade, upgradeObstacles } from '../../../protocol/body/upgrade-o
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
+/** The wait for a broker that has just started. The command gives up after 3 s. */
+const LOAD = { pauseMs: 50, countMax: 40 } as const
+
 export const upgradeRequests = {
   TERN_RAISE_FEATURE_LEVEL: asChange(onCluster('Update')),
 } satisfies Declarations
@@ -32,10 +35,10 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       }
       const [isDryRun, adopts] = [request.boolean('isDryRun'), request.boolean('adoptsRetention')]
       checkReplicas(broker, upgrade)
-      const extFields = {
-        ...fullDiskChange(broker.store, upgrade.level),
-        ...(isDryRun && (await queueChanges(broker, upgrade))),
-      }
+      const afterTopic = request.optionalText('afterTopic')
+      const extFields = fullDiskChange(broker.store, upgrade.level)
+      if (changesRules(broker, upgrade))
+        Object.assign(extFields, await prepareRules(broker, isDryRun && !afterTopic))
       if (upgrade.level >= ADOPTION_LEVEL && !upgrade.isForTables) {
         await broker.migration.requireRoom(broker.replication)
         const adoption = new RetentionAdoption(broker)
@@ -43,27 +46,40 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
         else if (isDryRun)
           return {
             extFields,
-            body: encodeAdoptions(await adoption.page(request.optionalText('afterTopic') ?? '')),
+            body: encodeAdoptions(await adoption.page(afterTopic ?? '')),
           }
         else await adoption.adoptAll()
         checkReplicas(broker, upgrade)
       }
       if (isDryRun) return { extFields }
-      if (upgrade.isForTables) broker.store.features.upgradeTables(upgrade.level)
-      else broker.store.features.upgrade(upgrade.level)
-      broker.queues.refreshRules()
+      await raise(broker, upgrade)
       return {}
     },
   }
 }
 
-async function queueChanges(
-  broker: Broker,
-  { isForTables, level }: Upgrade,
+function changesRules({ queues }: Broker, { isForTables, level }: Upgrade): boolean {
+  return !isForTables && level >= QUEUE_RULES.level && !queues.allowsNewRules
+}
+
+/** Waits for the queues. @returns the fields of the dry run @throws MqError busy */
+async function prepareRules(
+  { hosts, queues, scope }: Broker,
+  listsQueues: boolean,
 ): Promise<Record<string, string>> {
-  const { hosts, queues, scope } = broker
-  if (isForTables || level < QUEUE_RULES.level || queues.allowsNewRules) return {}
+  for (let left = LOAD.countMax; left > 0 && !queues.isServing; left--) await scope.sleep(LOAD.pauseMs)
+  queues.checkServing()
+  if (!listsQueues) return {}
   return { queueChanges: JSON.stringify(await scope.runner().run(findingRuleChanges(hosts.all()))) }
+}
+
+async function raise(broker: Broker, upgrade: Upgrade): Promise<void> {
+  const adoptsRules = changesRules(broker, upgrade)
+  if (upgrade.isForTables) broker.store.features.upgradeTables(upgrade.level)
+  else broker.store.features.upgrade(upgrade.level)
+  if (!adoptsRules) return
+  broker.hosts.adoptNewRules()
+  await broker.queues.stored(true)
 }
 
 function checkReplicas({ replication }: Broker, upgrade: Upgrade): void {
