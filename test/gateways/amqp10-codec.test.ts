@@ -143,7 +143,7 @@ describe('the messages of AMQP 1.0', () => {
         { kind: 'exchange', exchange: name },
       ] as const) {
         const destination = { ...place, name }
-        const { isStrict: _, ...read } = destinationOf(addressOf(destination), kindCodeOf(destination))
+        const { isRabbitAddress: _, ...read } = destinationOf(addressOf(destination), kindCodeOf(destination))
         assert.deepEqual(read, destination)
       }
   })

@@ -52,12 +52,17 @@ export class HostTraffic extends Publishes {
     return this.#byExchange.get(exchange)
   }
 
+  /** Called for each `basic.return`. A lost reply is not among the unroutable messages. */
+  sentBack(message: QueueMessage): void {
+    if (!isReply(message)) this.returned++
+  }
+
   published(exchange: ExchangeDefinition | undefined, route: CountedRoute): void {
-    const { bodyBytes, exchange: name, key } = route.message
+    const { bodyBytes } = route.message
     const routed = route.queues.length + route.streams.length
     this.received++
     this.routed += routed
-    if (!(route.outcome & ROUTED) && !(name === '' && isDirectReplyKey(key))) this.unroutable++
+    if (!(route.outcome & ROUTED) && !isReply(route.message)) this.unroutable++
     this.bodyBytes += bodyBytes
     let size = 0
     while (bodyBytes > (SIZE_CLASSES[size] ?? bodyBytes)) size++
@@ -67,6 +72,10 @@ export class HostTraffic extends Publishes {
     if (own.received++ === 0) this.#byExchange.set(exchange, own)
     own.routed += routed
   }
+}
+
+function isReply({ exchange, key }: QueueMessage): boolean {
+  return exchange === '' && isDirectReplyKey(key)
 }
 
 interface CountedRoute {

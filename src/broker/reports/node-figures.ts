@@ -18,3 +18,8 @@ export function nodeFiguresOf({ host, store }: Broker, usage: ProcessUsage): Nod
 
 export type NodeFigures = Record<'uptime' | 'disk_free' | 'disk_free_limit' | 'mem_limit', number> &
   Partial<Record<'mem_used' | 'fd_used' | 'fd_total', number>>
+
+/** The name of a broker group for RabbitMQ's clients and tools. */
+export function nodeOf(group: string): string {
+  return `ternmq@${group}`
+}

@@ -20,6 +20,6 @@ test('each kind of ignored request is logged once, with its first client', () =>
 test('a client that invents names fills neither the log nor the memory', () => {
   const { ignored, lines } = logged()
   for (let index = 0; index < 10_000; index++) ignored.note(`${index}`.padEnd(1000, 'x'))
-  assert.equal(lines.length, 256)
+  assert.equal(lines.length, 257)
   assert.ok(JSON.stringify(lines).length < 256 * 200)
 })

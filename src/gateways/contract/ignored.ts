@@ -21,5 +21,7 @@ export class IgnoredLog {
     if (this.#logged.has(name) || this.#logged.size >= NAMES_MAX) return
     this.#logged.add(name)
     this.#log.warn({ ...fields, request: name }, 'a request of a client has no effect; this is logged once')
+    if (this.#logged.size === NAMES_MAX)
+      this.#log.warn({}, 'further kinds of requests without effect are not logged')
   }
 }

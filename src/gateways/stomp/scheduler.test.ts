@@ -4,6 +4,9 @@ import { fullPermission, NO_GRANTS } from '../../auth/host-grants.ts'
 import { saltedHashOf } from '../../auth/salted-hash.ts'
 import { RELEASE } from '../../base/release.ts'
 import { countDelays } from '../../broker/admin/pending-delays.ts'
+import { OPERATOR } from '../../broker/exchanges/model/clients.ts'
+import { messageWith } from '../../broker/test-kit/test-queues.ts'
+import { stompFormat, storedHead } from './codec/stomp-format.ts'
 import type { TestHeaders, TestStompClient } from './test-kit/test-client.ts'
 import { TestStomp } from './test-kit/test-stomp.ts'
 
@@ -45,6 +48,25 @@ describe('the scheduler', () => {
     remove(client, 'a')
     await stomp.expect(client, 'RECEIPT r')
     assert.equal(broker.bridge.delays.sends.memoryBytes, 0)
+  })
+
+  it('lists a job without sending it to its further routing keys', async (t) => {
+    const stomp = await TestStomp.open(t)
+    const [client, other] = [await stomp.subscriber(Q), await stomp.subscriber('/queue/other')]
+    const { hosts } = stomp.test.broker
+    const message = messageWith('a', {
+      key: 'q',
+      moreKeys: ['other'],
+      delayMs: 20_000,
+      format: stompFormat.id,
+    })
+    message.setHead(storedHead('id', new Map()))
+    hosts.get('/').publisher.publish(message, OPERATOR)
+    await stomp.pass(1)
+    await expectJobs(stomp, client, 'a')
+    await stomp.expect(other)
+    await stomp.pass(20)
+    await stomp.expect(other, 'a')
   })
 
   it('finds the jobs of a transaction, also after they were stored again', async (t) => {

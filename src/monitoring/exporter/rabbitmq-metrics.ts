@@ -3,7 +3,7 @@ import type { ProcessUsage } from '../../base/process-usage.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { SIZE_CLASSES } from '../../broker/exchanges/host-traffic.ts'
-import { nodeFiguresOf } from '../../broker/reports/node-figures.ts'
+import { nodeFiguresOf, nodeOf } from '../../broker/reports/node-figures.ts'
 import type { QueueReport } from '../../protocol/body/host-reports.ts'
 
 type Row = readonly [name: string, help: string, value: number | undefined]
@@ -51,7 +51,7 @@ export async function metricsOfRabbitmq(
   ]
   const { brokerClusterName, brokerName } = broker.settings
   const identity = {
-    rabbitmq_node: `ternmq@${brokerName}`,
+    rabbitmq_node: nodeOf(brokerName),
     rabbitmq_cluster: brokerClusterName,
     rabbitmq_endpoint: 'aggregated',
   }

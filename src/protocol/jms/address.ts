@@ -7,8 +7,8 @@ export const SCHEMES: readonly string[] = ['queue://', 'topic://', 'temp-queue:/
 
 export type Kind = (typeof KINDS)[number]
 
-/** With `isStrict`, a send follows RabbitMQ's rules: it creates no queue, and the lack of a route is reported. */
-export type Address = Destination & { readonly isStrict?: boolean }
+/** With `isRabbitAddress`, a send follows RabbitMQ's rules: it creates no queue, and the lack of a route is reported. */
+export type Address = Destination & { readonly isRabbitAddress?: boolean }
 
 const PATH = /^\/(?:queues\/([^/]+)|exchanges\/([^/]*)(?:\/(.*))?)$/s
 

@@ -80,7 +80,7 @@ export class Channel extends ChannelOutput {
     const isReply = parts.broker.hosts.replies.route(host.name, message)
     if (isMandatory && !isReply && !(outcome & ROUTED)) {
       const { exchange, key: routingKey } = message
-      parts.broker.hosts.traffic.returned++
+      parts.broker.hosts.traffic.sentBack(message)
       this.send('basic.return', {
         replyCode: REPLY_CODES.NO_ROUTE,
         replyText: 'NO_ROUTE',

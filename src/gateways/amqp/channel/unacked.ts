@@ -4,10 +4,10 @@ import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { type Delivery, FEW_DELIVERIES } from '../../../broker/queues/model/receiver.ts'
 
 /**
- * `return`: the channel has ended, so its messages keep their places.
+ * `channelClosed`: the messages keep their places.
  * `abandon`: the broker aborts the connection, so the return does not count against a delivery limit either.
  */
-export type Verdict = 'ack' | 'requeue' | 'reject' | 'return' | 'abandon'
+export type Verdict = 'ack' | 'requeue' | 'reject' | 'channelClosed' | 'abandon'
 
 /** The consumer or the `basic.get` that has received a message. */
 export interface Holder {
@@ -143,5 +143,5 @@ function apply({ delivery, holder }: Held, verdict: Verdict): void {
   if (verdict === 'ack') delivery.ack()
   else if (verdict === 'reject') delivery.reject()
   else if (verdict === 'requeue') delivery.requeue()
-  else delivery.release(verdict === 'return')
+  else delivery.release(verdict === 'channelClosed')
 }

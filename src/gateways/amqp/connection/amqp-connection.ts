@@ -77,7 +77,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   }
 
   /** Sends `connection.close`, and waits for the client's reply. */
-  fail(error: AmqpError, methodId: number, verdict: Verdict = 'return'): void {
+  fail(error: AmqpError, methodId: number, verdict: Verdict = 'channelClosed'): void {
     if (this.#phase === 'closing' || this.#phase === 'ended') return
     const isLeaving = this.#phase === 'leaving'
     // a client without the capability expects a silent end of a refused login
@@ -110,7 +110,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
     const close = async (): Promise<void> => {
       await this.session?.finish()
       // as in RabbitMQ, this counts as a failed delivery
-      this.#leave(this.#phase, 'return')
+      this.#leave(this.#phase, 'channelClosed')
       this.fail(
         new AmqpError('CONNECTION_FORCED', "broker forced connection closure with reason 'shutdown'"),
         0,
@@ -175,7 +175,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   }
 
   protected override closed(): void {
-    this.#leave('ended', 'return')
+    this.#leave('ended', 'channelClosed')
   }
 
   protected override handleNext(): boolean {
@@ -288,12 +288,12 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   async #confirmClose(): Promise<void> {
     if (this.session) {
       await this.session.finish()
-      for (const work of this.#leave(this.#phase, 'return')) await work
+      for (const work of this.#leave(this.#phase, 'channelClosed')) await work
       await storedIn(this.#parts.broker)
     }
     this.send('connection.close-ok')
     // the Go client reports an error if the broker closes the socket first
-    if (this.#phase === 'leaving') this.#leave('closing', 'return')
+    if (this.#phase === 'leaving') this.#leave('closing', 'channelClosed')
   }
 
   async #await(work: Promise<void>, id: number): Promise<void> {

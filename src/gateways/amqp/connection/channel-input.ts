@@ -216,12 +216,12 @@ export class ChannelInput {
 
   async #close(): Promise<void> {
     const { channel } = this
-    const releasing = channel.release('return')
+    const releasing = channel.release('channelClosed')
     if (releasing) await releasing
     await channel.stored()
     if (!channel.isOpen) return
     channel.send('channel.close-ok')
-    this.end('return')
+    this.end('channelClosed')
     this.#owner.remove(channel.number)
   }
 
@@ -243,7 +243,7 @@ export class ChannelInput {
       parts.log.info({ peer: peer.address, reason: refusal.message }, 'closed an AMQP channel')
       this.channel.send('channel.close', closeFields(refusal, id))
       if (this.#owesCloseOk) this.channel.send('channel.close-ok')
-      this.end('return')
+      this.end('channelClosed')
       this.#owner.wake(this)
     }
   }

@@ -1,5 +1,6 @@
 // The fields of `open` (§2.7.1).
 import { RELEASE } from '../../../base/release.ts'
+import { nodeOf } from '../../../broker/reports/node-figures.ts'
 import { SCHEMES } from '../../../protocol/jms/address.ts'
 import type { Greeting } from '../../jms/model/requests.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN } from '../codec/frames.ts'
@@ -9,7 +10,6 @@ import { readEntries, readSymbols } from '../codec/values.ts'
 import type { Writer } from '../codec/writer.ts'
 import { DELAYED_DELIVERY, SHARED_SUBSCRIPTIONS } from '../links/attach.ts'
 import { Violation } from '../links/conditions.ts'
-import { nodeOf } from '../management/requests.ts'
 
 const SOLE_CONNECTION = 'sole-connection-for-container'
 export const CAPABILITIES: readonly string[] = [

@@ -19,7 +19,7 @@ export class ConsumerLink extends Link implements Sink {
   #consumer: JmsConsumer | undefined
   #isDraining = false
   /** Whether its address has RabbitMQ's form. */
-  #isStrict = false
+  #isRabbitAddress = false
 
   get credit(): number {
     return this.phase === 'open' ? Math.min(this.linkCredit, this.channel.window) : 0
@@ -32,13 +32,13 @@ export class ConsumerLink extends Link implements Sink {
     const nowMs = dispatch.expiresMs > 0 ? host.clock.nowMs() : 0
     const writer = channel.beginTransfer(this)
     const payloadAt = writer.at
-    const isStrict = this.#isStrict
+    const isRabbitAddress = this.#isRabbitAddress
     const rest =
       message.format === AMQP10_FORMAT
-        ? writeOwn(writer, { message, isStrict }, dispatch, nowMs)
+        ? writeOwn(writer, { message, isRabbitAddress }, dispatch, nowMs)
         : writeConverted(
             writer,
-            { message, isStrict, format: hosts.formats.jms(message.format) },
+            { message, isRabbitAddress, format: hosts.formats.jms(message.format) },
             dispatch,
             nowMs,
           )
@@ -93,14 +93,14 @@ export class ConsumerLink extends Link implements Sink {
   /** RabbitMQ's clients recognize a deleted queue by its condition. */
   override ended(error: unknown): void {
     const isDeleted =
-      this.#isStrict && this.#consumer && error instanceof Refusal && error.reason === 'destination'
+      this.#isRabbitAddress && this.#consumer && error instanceof Refusal && error.reason === 'destination'
     super.ended(isDeleted ? new Violation('resource-deleted', error.message) : error)
   }
 
   verdictOf(stated: Verdict | undefined): Verdict {
     const verdict = stated ?? this.terminus?.defaultVerdict ?? 'released'
     // in RabbitMQ 4.2, each requeue counts towards the delivery limit
-    return verdict === 'released' && this.#isStrict ? 'returned' : verdict
+    return verdict === 'released' && this.#isRabbitAddress ? 'returned' : verdict
   }
 
   /** `resume` follows when the waiting frames can be sent. */
@@ -144,12 +144,14 @@ export class ConsumerLink extends Link implements Sink {
     const [isDurable, isShared] = [durability > 0 && !isDynamic, capabilities.includes('shared')]
     const { exchange, key } = bindingPlaceOf(destination)
     this.#check(source, isTopic)
-    this.#isStrict = destination.isStrict === true
-    if (this.#isStrict && !isTopic) this.client.host.queues.get(key, this.client)
+    this.#isRabbitAddress = destination.isRabbitAddress === true
+    if (this.#isRabbitAddress && !isTopic) this.client.host.queues.get(key, this.client)
     return {
       // the kind `exchange` selects RabbitMQ's rules, also for a queue
       destinations: [
-        this.#isStrict && !isTemporary(destination) ? { kind: 'exchange', exchange, name: key } : destination,
+        this.#isRabbitAddress && !isTemporary(destination)
+          ? { kind: 'exchange', exchange, name: key }
+          : destination,
       ],
       priority: this.attach.priority,
       selector: filters?.selector?.text,

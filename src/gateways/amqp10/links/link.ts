@@ -120,9 +120,9 @@ export abstract class Link {
 
   /** Refuses an address that is likely to mean another destination. */
   checked(address: Address): Address {
-    const { isStrict, kind, name } = address
+    const { isRabbitAddress, kind, name } = address
     if (name.startsWith('/queue/')) this.channel.container.note('address prefix /queue/')
-    if (isStrict || kind !== 'queue' || !OLD_ADDRESS.test(name) || this.client.host.queues.find(name))
+    if (isRabbitAddress || kind !== 'queue' || !OLD_ADDRESS.test(name) || this.client.host.queues.find(name))
       return address
     throw new Refusal(
       'unsupported',
@@ -136,15 +136,15 @@ export abstract class Link {
     const kindCode = KIND_CAPABILITIES.findIndex((each) => capabilities.includes(each))
     if (!isDynamic) return address ? this.checked(destinationOf(address, kindCode)) : undefined
     const isTopic = capabilities.some((each) => each.endsWith('topic'))
-    const isStrict = capabilities.includes(VOLATILE_QUEUE)
+    const isRabbitAddress = capabilities.includes(VOLATILE_QUEUE)
     const destination = this.client.destinations.createTemporary(isTopic ? 'tempTopic' : 'tempQueue')
     this.#dynamic = destination
     this.terminus = {
       ...terminus,
-      address: (isStrict ? strictAddressOf : addressOf)(destination),
-      capabilities: [isStrict ? VOLATILE_QUEUE : `temporary-${isTopic ? 'topic' : 'queue'}`],
+      address: (isRabbitAddress ? strictAddressOf : addressOf)(destination),
+      capabilities: [isRabbitAddress ? VOLATILE_QUEUE : `temporary-${isTopic ? 'topic' : 'queue'}`],
     }
-    return { ...destination, isStrict }
+    return { ...destination, isRabbitAddress }
   }
 
   #accept(): void {

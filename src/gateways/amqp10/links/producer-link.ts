@@ -26,7 +26,7 @@ export class ProducerLink extends IncomingLink {
     if (!this.terminus) throw new Violation('invalid-field', 'a sending link needs a target')
     const destination = this.resolve(this.terminus)
     if (!destination) return
-    if (destination.isStrict) this.#strict = destination
+    if (destination.isRabbitAddress) this.#strict = destination
     const missing = this.#missing()
     if (missing) throw new Violation('not-found', `no ${missing}`)
     this.client.destinations.admitSend(destination)

@@ -1,4 +1,5 @@
 // The paths and status codes are those of RabbitMQ 4.2.
+
 import { HostDeclarations } from '../../../access/host-declarations.ts'
 import type { Logger } from '../../../base/host.ts'
 import { isDirectReplyKey } from '../../../broker/exchanges/direct-replies.ts'
@@ -7,6 +8,7 @@ import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import { isTable, NO_FIELDS, type Table, textOf, type Value } from '../../../broker/exchanges/model/table.ts'
 import { idFrom } from '../../../broker/metadata/topic-ids.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
+import { nodeOf } from '../../../broker/reports/node-figures.ts'
 import { unescaped } from '../../../protocol/jms/address.ts'
 import type { Session } from '../../jms/model/parts.ts'
 import { type Reason, Refusal, refusalOf } from '../../jms/model/refusal.ts'
@@ -28,11 +30,6 @@ const BINDING = {
 }
 
 const DONE: Response = { status: 204 }
-
-/** As the management API names it. */
-export function nodeOf(group: string): string {
-  return `ternmq@${group}`
-}
 
 export function failureOf(error: unknown, log: Logger): Response {
   const { message, reason } = refusalOf(error, log)

@@ -11,7 +11,7 @@ const NEEDLESS_PREFIX = /^(?:queue|topic):\/\/(?=\/(?:queues|exchanges)\/|(?:tem
 export function destinationOf(given: string, kindCode: number): Address {
   const address = given.replace(NEEDLESS_PREFIX, '')
   const path = parsePath(address)
-  return path ? { ...path, isStrict: true } : parseName(address, KINDS[kindCode])
+  return path ? { ...path, isRabbitAddress: true } : parseName(address, KINDS[kindCode])
 }
 
 /** RabbitMQ's form, which any destination has. */

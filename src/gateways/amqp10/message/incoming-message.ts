@@ -71,7 +71,7 @@ export class IncomingMessage implements Sending {
     if (properties.skip().peek() !== T.null) this.#owner.note('property user-id')
     if (this.#isRelay) this.#address(properties.skip().text(this.#to), kindCode)
     else properties.skip().passText()
-    if (!this.destinations[0]?.isStrict) this.#applyJmsLimits()
+    if (!this.destinations[0]?.isRabbitAddress) this.#applyJmsLimits()
     const ttlMs = header.integer(0)
     const expiresMs = readExpiry(properties)
     // the time to live does not depend on the clock of the client

@@ -21,12 +21,12 @@ const [EXCHANGE, ROUTING_KEY] = ['x-exchange', 'x-routing-key']
 interface Outgoing {
   readonly message: QueueMessage
   /** Whether the consumer has an address in RabbitMQ's form, and gets RabbitMQ's annotations and conversions. */
-  readonly isStrict?: boolean
+  readonly isRabbitAddress?: boolean
 }
 
 /** Writes the beginning of a message that was sent with AMQP 1.0. @returns the rest, which is not copied */
 export function writeOwn(writer: Writer, outgoing: Outgoing, dispatch: Dispatch, nowMs: number): Reader {
-  const { isStrict, message } = outgoing
+  const { isRabbitAddress, message } = outgoing
   const { body, bodyAt, bodyEnd, head, headEnd } = message
   const sections = Sections.of(message)
   const { forwardedAt, header, properties, propertiesAt } = sections
@@ -35,11 +35,11 @@ export function writeOwn(writer: Writer, outgoing: Outgoing, dispatch: Dispatch,
     header.integer(DEFAULT_PRIORITY),
     dispatch,
     nowMs,
-    isStrict,
+    isRabbitAddress,
   )
   const isMoved = namesOther(sections, dispatch)
   const isExpiryVoid = properties.skip(5).integer(0) > 0 && dispatch.expiresMs === 0
-  if (isStrict || isMoved) writeAnnotations(writer, outgoing, isMoved ? dispatch : undefined)
+  if (isRabbitAddress || isMoved) writeAnnotations(writer, outgoing, isMoved ? dispatch : undefined)
   else if (!isExpiryVoid && head === body && headEnd === bodyAt) return new Reader(body, forwardedAt, bodyEnd)
   else writer.raw(head, forwardedAt, propertiesAt)
   if (isMoved || isExpiryVoid) writeChanged(writer, message, dispatch, isMoved)
@@ -50,20 +50,20 @@ export function writeOwn(writer: Writer, outgoing: Outgoing, dispatch: Dispatch,
 /** As `writeOwn`, for a message of another protocol. */
 export function writeConverted(
   writer: Writer,
-  { format, isStrict, message }: Outgoing & { readonly format: JmsFormat },
+  { format, isRabbitAddress, message }: Outgoing & { readonly format: JmsFormat },
   dispatch: Dispatch,
   nowMs: number,
 ): Reader {
   const [head, body] = [format.headOf(message), format.bodyOf(message)]
-  writeHeader(writer.list(D.header).flag(head.isPersistent), head.priority, dispatch, nowMs, isStrict)
+  writeHeader(writer.list(D.header).flag(head.isPersistent), head.priority, dispatch, nowMs, isRabbitAddress)
   writer.map(D.messageAnnotations).symbol(BODY_KIND).int8(T.byte, BODY_KINDS.indexOf(body.kind))
   writer.symbol(DESTINATION_KIND).int8(T.byte, kindCodeOf(dispatch.destination))
   if (head.replyTo) writer.symbol(REPLY_KIND).int8(T.byte, kindCodeOf(head.replyTo))
-  if (isStrict) writeRoute(writer, message)
+  if (isRabbitAddress) writeRoute(writer, message)
   writeId(writer.end().list(D.properties), head.messageId ?? fallbackIdOf(message))
-  writeProperties(writer, { head, body }, dispatch, isStrict ? strictAddressOf : addressOf)
+  writeProperties(writer, { head, body }, dispatch, isRabbitAddress ? strictAddressOf : addressOf)
   if (head.properties.size > 0) writeEntries(writer.map(D.applicationProperties), head.properties).end()
-  return writeBody(writer, isStrict && body.kind === 'text' ? { ...body, kind: 'bytes' } : body)
+  return writeBody(writer, isRabbitAddress && body.kind === 'text' ? { ...body, kind: 'bytes' } : body)
 }
 
 function writeRoute(writer: Writer, { exchange, key }: QueueMessage): void {
@@ -76,12 +76,12 @@ function writeHeader(
   priority: number,
   { expiresMs, redeliveries }: Dispatch,
   nowMs: number,
-  isStrict = false,
+  isRabbitAddress = false,
 ): void {
   const ttlMs = Math.max(expiresMs - nowMs, 1)
   writer.int8(T.ubyte, priority).uint(expiresMs > 0 && ttlMs <= TTL_MS_MAX ? ttlMs : undefined)
   writer
-    .flag(isStrict && redeliveries === 0)
+    .flag(isRabbitAddress && redeliveries === 0)
     .uint(redeliveries)
     .end()
 }
@@ -102,7 +102,7 @@ function namesOther(sections: Sections, { destination }: Dispatch): boolean {
 /** @param moved set if the message has another destination than it states */
 function writeAnnotations(
   writer: Writer,
-  { isStrict, message }: Outgoing,
+  { isRabbitAddress, message }: Outgoing,
   moved: Dispatch | undefined,
 ): void {
   const { annotations } = Sections.of(message)
@@ -111,9 +111,10 @@ function writeAnnotations(
     const [key, value] = [annotations.encoded(), annotations.encoded()]
     const name = readValue(new Reader(key))
     if (moved && name === DESTINATION_KIND) writer.encoded(key).int8(T.byte, kindCodeOf(moved.destination))
-    else if (!isStrict || (name !== EXCHANGE && name !== ROUTING_KEY)) writer.encoded(key).encoded(value)
+    else if (!isRabbitAddress || (name !== EXCHANGE && name !== ROUTING_KEY))
+      writer.encoded(key).encoded(value)
   }
-  if (isStrict) writeRoute(writer, message)
+  if (isRabbitAddress) writeRoute(writer, message)
   writer.end()
 }
 

@@ -64,7 +64,6 @@ export class HeldMessages {
     this.#all.delete(tag)
     this.#limit.free(1)
     if (transaction) transaction.addSettlement({ holder: this, tag, delivery, verdict })
-    else if (verdict === 'returned') delivery.requeue()
     else settle(delivery, verdict, cause)
     return true
   }
@@ -87,7 +86,7 @@ export class HeldMessages {
 
   takeBack(tag: number, delivery: Delivery): void {
     this.#isSorted = false
-    if (this.#isClosed) settle(delivery, 'returned')
+    if (this.#isClosed) delivery.release(true)
     else this.add(tag, delivery)
   }
 

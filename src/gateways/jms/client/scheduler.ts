@@ -1,8 +1,10 @@
 // The requests of ActiveMQ's scheduler, which are messages to a destination of their own.
+
 import { HostDenial } from '../../../access/host-permit.ts'
 import { type ScheduledJob, ScheduledJobs } from '../../../broker/admin/scheduled-jobs.ts'
 import { JOB_PROPERTY, jobIdOf, ticketOf } from '../../../broker/bridge/feeds/delayed-sends.ts'
 import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../../broker/exchanges/model/jms-format.ts'
+import { NO_KEYS } from '../../../broker/queues/model/queue-message.ts'
 import type { JmsHead } from '../../../protocol/jms/content.ts'
 import { destinationAt } from '../../../protocol/jms/destination.ts'
 import type { Typed } from '../../../protocol/jms/typed.ts'
@@ -101,6 +103,7 @@ export class SchedulerRequest {
       this.#session.parts.broker.hosts.formats.jms(message.format).headWith(message, properties),
     )
     message.ttlMs = -1
+    message.moreKeys = NO_KEYS
     return message
   }
 }

@@ -107,11 +107,11 @@ export class Sender {
     const address = sending.destinations[0] as Address
     const message = this.#addressed(sending.message, address)
     // in RabbitMQ, a full queue does not keep a message from the others
-    const outcome = address.isStrict
+    const outcome = address.isRabbitAddress
       ? publisher.publish(message, session)
       : publisher.publishWhole(message, session)
     if (outcome & REFUSED) throw fullQueue(message)
-    if (!this.#replyDirectly(message) && address.isStrict && !(outcome & ROUTED)) throw UNROUTED
+    if (!this.#replyDirectly(message) && address.isRabbitAddress && !(outcome & ROUTED)) throw UNROUTED
     this.#mark(sending)
     return outcome | this.#needsOf(sending)
   }
@@ -155,7 +155,7 @@ export class Sender {
 
 /** Whether a strict address names a missing queue. */
 export function lacksQueue({ host }: Session, address: Address): boolean {
-  if (!address.isStrict || exchangeOf(address) !== '') return false
+  if (!address.isRabbitAddress || exchangeOf(address) !== '') return false
   return !host.queues.find(keyOf(address)) && !isDirectReplyKey(address.name)
 }
 

@@ -64,7 +64,8 @@ export class Transaction {
     this.#window.hold(-this.settlements.length)
     for (const { delivery, holder, tag, verdict } of this.settlements.splice(0)) {
       if (!isCommitted && this.#keepsDelivered) holder.takeBack(tag, delivery)
-      else settle(delivery, isCommitted ? verdict : 'returned')
+      else if (isCommitted) settle(delivery, verdict)
+      else delivery.release(true)
     }
     this.sendings.length = 0
     this.#charge.count(-this.#bytes)
@@ -94,5 +95,6 @@ export function copyOf({ destinations, isPersistent, message, producer, sequence
 export function settle(delivery: Delivery, verdict: Verdict, cause?: string): void {
   if (verdict === 'consumed') delivery.ack()
   else if (verdict === 'rejected') delivery.reject(cause)
-  else delivery.release(verdict === 'returned')
+  else if (verdict === 'returned') delivery.requeue()
+  else delivery.release(false)
 }

@@ -18,7 +18,7 @@ import {
 import { readJson, WatchedFields } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
-import { Rabbitmq3Policies } from './rabbitmq-3.ts'
+import { isBefore, Rabbitmq3Policies } from './rabbitmq-3.ts'
 import { SECTIONS, type Section } from './sections.ts'
 
 /** Clients see no part of so many items of virtual hosts before the whole, such as an exchange without its bindings. */
@@ -121,7 +121,8 @@ export class DefinitionsImport {
    *   changed something then: it takes virtual hosts and users first
    */
   async run(given: readonly Definitions[]): Promise<DefinitionsReport> {
-    this.#version = given.find(({ version }) => version)?.version
+    const versions = given.flatMap(({ version }) => version || [])
+    this.#version = versions.find((version) => isBefore(version, 400)) ?? versions[0]
     if (given.some(({ hasMetadata }) => hasMetadata))
       this.#target.ignored.note('the metadata in the definitions of one vhost')
     const policies = new Rabbitmq3Policies(given, this.#version, (item, reason) =>

@@ -7,6 +7,7 @@ import { sizeText } from '../../../../base/written/amounts.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
 import type { VirtualHost } from '../../../../broker/exchanges/virtual-host.ts'
+import { nodeOf } from '../../../../broker/reports/node-figures.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { HttpConnection } from '../../../../transport/http-connection.ts'
 import type { Management } from '../../../contract/management.ts'
@@ -55,10 +56,6 @@ interface Given {
   readonly names: ReadonlyMap<string, string>
   readonly query: URLSearchParams
   readonly route: { readonly name: string }
-}
-
-export function nodeOf(group: string): string {
-  return `ternmq@${group}`
 }
 
 /** A request of a user who has logged in. */
