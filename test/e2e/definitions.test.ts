@@ -165,8 +165,15 @@ describe('definitions', () => {
     await eventually(() => api.expect(200, 'guest GET queues/%2F/quorum'))
     assert.deepEqual(await api.expect(200, 'guest GET queues?columns=effective_policy_definition'), [
       { effective_policy_definition: { 'max-length': 3 } },
-      { effective_policy_definition: { 'delivery-limit': -1 } },
+      { effective_policy_definition: {} },
     ])
+    const limit = () => api.expect(200, 'guest GET queues/%2F/quorum?columns=delivery_limit')
+    const exported = await api.expect<object>(200, 'guest GET definitions/%2F')
+    assert.deepEqual(await limit(), { delivery_limit: 'unlimited' })
+    await api.expect(204, 'guest POST definitions', { default_delivery_limits: [{ vhost, value: 20 }] })
+    assert.deepEqual(await limit(), { delivery_limit: 20 })
+    await api.expect(204, 'guest POST definitions/%2F', exported)
+    assert.deepEqual(await limit(), { delivery_limit: 'unlimited' })
   })
 
   it('warn of a choice that the file does not show', async (t) => {
@@ -177,8 +184,8 @@ describe('definitions', () => {
       exchanges: [{ name: 'x' }],
       queues: [{ name: 'q', arguments: { 'x-queue-type': 'quorum', 'x-expires': 800_000 } }],
     })
-    assert.equal(problems.length, 3)
-    assert.match(JSON.stringify(problems), /NServiceBus.*may have chosen b.*x-expires applies/)
+    assert.equal(problems.length, 2)
+    assert.match(JSON.stringify(problems), /may have chosen b.*x-expires applies/)
   })
 
   it('are reported with their first problems and a count', async (t) => {

@@ -26,6 +26,8 @@ type Input = InputOf<typeof rabbitmqOptions> & {
   readonly skipUsers: boolean
 }
 
+const STATISTICS = { pauseMs: 2000, triesMax: 5 } as const
+
 const USER_SECTIONS = ['users', 'permissions', 'topic_permissions']
 
 /** Copies the definitions of a running RabbitMQ, and with `take` moves its messages. */
@@ -39,7 +41,7 @@ export async function importRabbitmq(context: VerbContext, input: Input): Promis
   const all = await source.json<Record<string, unknown>>(pathOf('definitions', vhost))
   const version = String(all.rabbit_version)
   const isCopied = ({ name }: ComparedQueue): boolean => !name.startsWith(SHELTER_PREFIX)
-  const queues = (await queuesAt(source, vhost)).filter(isCopied)
+  const queues = (await queuesWithPolicies(context, source, vhost)).filter(isCopied)
   // RabbitMQ 3 exports no type for a classic queue, which would then get the default type of its host
   const types = new Map(queues.map((queue) => [keyOf(queue), queue.type]))
   if (Array.isArray(all.queues))
@@ -69,6 +71,19 @@ export async function importRabbitmq(context: VerbContext, input: Input): Promis
   if (!amqp) return reportOutput(report, 'The messages stay in RabbitMQ. To move them, add --take.')
   await takeMessages({ amqp, context, ignoreDeliveryLimit, report, source, target, version, vhost })
   return reportOutput(report)
+}
+
+/** RabbitMQ shows the policies of a new queue only with its next statistics, which it collects every 5 s. */
+async function queuesWithPolicies(
+  { clock }: VerbContext,
+  source: ManagementApi,
+  vhost: string | undefined,
+): Promise<ComparedQueue[]> {
+  for (let left: number = STATISTICS.triesMax; ; left--) {
+    const queues = await queuesAt(source, vhost)
+    if (left === 0 || queues.every((each) => each.effective_policy_definition)) return queues
+    await new Promise<void>((resolve) => clock.after(STATISTICS.pauseMs, resolve))
+  }
 }
 
 /** A source with TLS is never read without it. */

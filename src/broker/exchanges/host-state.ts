@@ -83,7 +83,7 @@ export class HostState {
   constructor(name: string, parts: HostParts) {
     this.name = name
     this.parts = parts
-    this.rules = new RuleBook(parts.log, parts.engine)
+    this.rules = new RuleBook(parts.log, parts.engine, () => this.settings)
     this.graph = new BindingGraph({
       changed: (link, isAdded) => {
         parts.bytes.bindings += (isAdded ? 1 : -1) * bindingBytesOf(link.key, link.argumentsText)
@@ -121,11 +121,14 @@ export class HostState {
   }
 
   apply(change: Change): void {
-    const { graph, rules } = this
+    const { graph } = this
     switch (change[0]) {
-      case '+host':
+      case '+host': {
+        const changesRules = this.settings.lacksDeliveryLimit !== change[1].lacksDeliveryLimit
         this.settings = change[1]
+        if (changesRules) this.#refreshRules()
         break
+      }
       case '+id':
         this.id = change[1]
         break
@@ -158,9 +161,13 @@ export class HostState {
       case '-policy':
         if (change[0] === '+policy') this.#setPolicy(change[1], change[2].name, change[2])
         else this.#setPolicy(change[1], change[2], undefined)
-        rules.refresh()
-        this.parts.engine.refreshRules()
+        this.#refreshRules()
     }
+  }
+
+  #refreshRules(): void {
+    this.rules.refresh()
+    this.parts.engine.refreshRules()
   }
 
   *restate(): Iterable<Change> {

@@ -26,9 +26,9 @@ describe('a JMS queue', () => {
   ] as const)
     it(`moves a message to ${name} after ${limit} deliveries, and no further`, async (t) => {
       const test = new TestHosts(t)
+      const named = name === DLQ ? {} : { 'jms-dead-letter-queue': name }
       if (name === DLQ) test.queue(DLQ, QUEUE)
-      else
-        test.policy('p', { 'jms-dead-letter-queue': name, 'jms-delivery-limit': limit }, { pattern: '^q$' })
+      test.policy('p', { ...named, 'jms-delivery-limit': limit }, { pattern: '^q$' })
       test.consume(test.queue('q', SUBSCRIPTION), (_, delivery) => delivery.release(true))
       test.bind('amq.topic', 'q', '#')
       test.publish('amq.topic', 'a.b')

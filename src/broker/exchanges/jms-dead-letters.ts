@@ -2,7 +2,7 @@ import type { Queue } from '../queues/model/queue.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
 import type { DeathFacts, DeathReason } from '../queues/model/queue-rules.ts'
 import { JMS_ARGUMENT, ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from './model/jms-format.ts'
-import type { HeaderValue } from './model/message-format.ts'
+import { DEFAULT_FORMAT, type HeaderValue } from './model/message-format.ts'
 import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from './rules/jms-rules.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
@@ -22,15 +22,19 @@ export function deadLetterQueueFor(
   message: QueueMessage,
   reason: DeathReason,
 ): Queue | undefined {
-  const { deadLetterQueue: rule, dropsExpired } = host.queues.rulesOf(queue).jms
+  const { engine, formats } = host.state.parts
+  const { deadLetterQueue: rule, dropsExpired, isForAllDeaths } = host.queues.rulesOf(queue).jms
   if (rule === undefined || reason === 'overflow') return undefined
-  const format = host.state.parts.formats.of(message.format)
+  if (reason === 'expired' && !isForAllDeaths && message.format === DEFAULT_FORMAT) return undefined
+  const format = formats.of(message.format)
   // Qpid JMS rejects the messages that expire in its buffer, by the clock of their sender
   const mayHaveExpired = reason === 'expired' || (reason === 'rejected' && message.ttlMs >= 0)
   if (mayHaveExpired && (dropsExpired || format.propertiesOf(message).deliveryMode !== PERSISTENT))
     return undefined
   const name = deadLetterQueueOf(queue.name, rule)
-  const table = { [JMS_ARGUMENT]: 'queue', 'x-queue-type': 'classic', [DEAD_LETTER_QUEUE_ARGUMENT]: name }
+  if (name === queue.name) return undefined
+  const type = engine.allowsNewRules && host.settings.defaultQueueType === 'quorum' ? 'quorum' : 'classic'
+  const table = { [JMS_ARGUMENT]: 'queue', 'x-queue-type': type, [DEAD_LETTER_QUEUE_ARGUMENT]: name }
   const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
   return host.queues.find(name) ?? host.queues.provide({ name, ...flags, arguments: table })
 }

@@ -45,7 +45,7 @@ class Scene extends TestHosts {
 
   /** A consumer as JMS and STOMP have them. */
   failing(queue: Queue, fail: (delivery: Delivery) => void, returnsMax = 9): Promise<TestReceiver> {
-    return this.join(queue, { deadLetters: { returnsMax }, deliver: (_, delivery) => fail(delivery) })
+    return this.join(queue, { defaults: { returnsMax }, deliver: (_, delivery) => fail(delivery) })
   }
 
   upgrade(): void {
@@ -138,6 +138,33 @@ describe('a quorum queue', () => {
     assert.deepEqual([s.host.queues.purge('q', OPERATOR), await s.bodies('q')], [1, ''])
   })
 
+  it('without a limit lets no requeued message block another priority', async (t) => {
+    const s = new Scene(t)
+    const queue = s.queue('q', { ...QUORUM, 'x-delivery-limit': -1 })
+    await s.send('q', '9ab')
+    const consumer = await s.join(queue, { credit: 1 })
+    while (consumer.got.length < 9) {
+      consumer.got.at(-1)?.delivery.requeue()
+      consumer.grant(1)
+      await s.pass(1)
+    }
+    assert.equal(consumer.got.map(({ body }) => body).join(''), '9ab9ab9ab')
+  })
+
+  it('has no default limit in a virtual host without one, whatever its policies are', async (t) => {
+    const s = new Scene(t)
+    const queues = [s.queue('q', QUORUM), s.queue('own', { ...QUORUM, 'x-delivery-limit': 3 })]
+    const limits = () =>
+      queues.map(({ name }) => s.host.queues.rulesOf(s.host.queues.get(name, OPERATOR)).returnsMax)
+    s.hosts.put('/', { lacksDeliveryLimit: true })
+    assert.deepEqual(limits(), [Number.POSITIVE_INFINITY, 3])
+    s.policy('cap', { 'max-length': 9 }, {}, s.host.operatorPolicies)
+    await s.restart()
+    assert.deepEqual(limits(), [Number.POSITIVE_INFINITY, 3])
+    s.hosts.put('/', { lacksDeliveryLimit: false })
+    assert.deepEqual(limits(), [20, 3])
+  })
+
   it('is in use while a message is unacknowledged, unlike a classic one', async (t) => {
     const s = new Scene(t)
     const queues = [
@@ -183,7 +210,7 @@ describe('a message that a consumer of JMS gives up', () => {
     }
     assert.deepEqual(
       [await s.bodies(DLQ), ...queues.map(({ delivered }) => delivered)],
-      ['abcd', 10, 21, 10, 1],
+      ['abcd', 10, 10, 10, 1],
     )
     const causes: unknown[] = []
     s.consume(s.queue(DLQ), (message) => causes.push(TEST_FORMAT.headersOf(message).dlqDeliveryFailureCause))
@@ -206,7 +233,7 @@ describe('a message that a consumer of JMS gives up', () => {
     assert.deepEqual([await s.bodies(DLQ), ...queues.map(({ delivered }) => delivered)], ['b', 30, 3])
   })
 
-  it('gets a queue of its own from one rule, which ends there', async (t) => {
+  it('gets a queue of its own from one rule, and from there only the shared one', async (t) => {
     const s = new Scene(t)
     s.policy('p', { 'jms-dead-letter-queue': 'DLQ.{queue}' })
     const queues = [
@@ -223,10 +250,13 @@ describe('a message that a consumer of JMS gives up', () => {
       [await s.bodies('DLQ.a'), await s.bodies('DLQ.$&'), await s.bodies(DLQ)],
       ['a', '$', 'tl'],
     )
-    const early = s.queue('DLQ.b')
-    await s.failing(early, (delivery) => (early.delivered < 30 ? delivery.requeue() : delivery.reject()))
-    await s.send(early.name, 'b')
-    assert.deepEqual([early.delivered, await s.bodies('DLQ.DLQ.b')], [30, 'missing'])
+    const own = s.queue('DLQ.a')
+    await s.failing(own, (delivery) => (own.delivered < 30 ? delivery.requeue() : delivery.reject()))
+    await s.pass(1)
+    assert.deepEqual(
+      [own.delivered, await s.bodies('DLQ.DLQ.a'), await s.bodies(DLQ)],
+      [30, 'missing', 'tla'],
+    )
     assert.throws(() => s.policy('p', { 'jms-dead-letter-queue': '{queue}' }), /not a valid/)
   })
 
@@ -241,6 +271,47 @@ describe('a message that a consumer of JMS gives up', () => {
     await s.failing(queue, (delivery) => delivery.requeue())
     await s.send('q', 'a')
     assert.deepEqual([await s.bodies(DLQ), queue.delivered], ['951a', 10])
+  })
+
+  it('is safe from the other keys of the policy that names its dead-letter queue', async (t) => {
+    const s = new Scene(t)
+    s.policy('p', {
+      'jms-dead-letter-queue': 'DLQ.{queue}',
+      'message-ttl': 5,
+      expires: 2000,
+      'max-length': 9,
+    })
+    s.queue('a')
+    await s.send('a', 'x')
+    await s.pass(10_000)
+    assert.deepEqual([await s.bodies('a'), await s.bodies('DLQ.a')], ['missing', 'x'])
+  })
+
+  it('finds a dead-letter queue of the default type, which workers can declare', async (t) => {
+    const s = new Scene(t)
+    s.hosts.put('/', { defaultQueueType: 'quorum' })
+    await s.failing(s.queue('q'), (delivery) => delivery.reject())
+    await s.send('q', 'a')
+    assert.equal(s.queue(DLQ).published, 1)
+  })
+
+  it('comes in the order of arrival from a declared quorum queue, unless that has asked for priorities', async (t) => {
+    const s = new Scene(t)
+    s.policy('p', { 'jms-priorities': true }, { pattern: 'ranked' })
+    const orders: string[] = []
+    for (const name of ['plain', 'ranked']) {
+      await s.send(s.queue(name, QUORUM).name, '195')
+      orders.push((await s.join(s.queue(name, QUORUM), { defaults: { returnsMax: 9 } })).bodies.join(''))
+    }
+    assert.deepEqual(orders, ['195', '951'])
+  })
+
+  it('gives consumers of other protocols no limit at a queue that JMS has created', async (t) => {
+    const s = new Scene(t)
+    const queue = s.queue('q', JMS)
+    s.consume(queue, (_, delivery) => queue.delivered < 30 && delivery.release(true))
+    await s.send('q', 'a')
+    assert.deepEqual([queue.delivered, await s.bodies(DLQ)], [30, 'missing'])
   })
 
   it('is dropped as in RabbitMQ if another consumer rejects it', async (t) => {
@@ -288,7 +359,7 @@ describe('feature level 12', () => {
     assert.deepEqual(runToEnd(findingRuleChanges(s.hosts.all())), [
       "queue 'jms' in vhost '/': it delivers in the order of arrival, unless a policy sets jms-priorities.",
       "queue 'keyed' in vhost '/': dead letters without an exchange go to dead; a message dies after 2 deliveries.",
-      "queue 'keyed-quorum' in vhost '/': the policy keys begins to apply, so its keys become jms-dead-letter-queue, jms-delivery-limit; dead letters without an exchange go to dead; a message dies after 2 deliveries.",
+      "queue 'keyed-quorum' in vhost '/': the policy keys applies instead of none; its policy keys change from [] to [jms-dead-letter-queue, jms-delivery-limit]; dead letters without an exchange go to dead; a message dies after 2 deliveries.",
       "queue 'timed' in vhost '/': its stored messages keep their present time to live, whatever a policy sets.",
     ])
     assert.equal(s.fixture.broker.store.features.state.format, 10)

@@ -33,8 +33,10 @@ function changesOf(queue: Queue, before: EffectiveRules, after: EffectiveRules):
   for (const kind of ['policy', 'operatorPolicy'] as const)
     if (policies[kind] !== before.policies[kind])
       changes.push(
-        `the policy ${policies[kind]} begins to apply, so its keys become ${Object.keys(policies.definition).join(', ')}`,
+        `the policy ${policies[kind] ?? 'none'} applies instead of ${before.policies[kind] ?? 'none'}`,
       )
+  const [keys, keysBefore] = [after, before].map((each) => Object.keys(each.policies.definition).join(', '))
+  if (keys !== keysBefore) changes.push(`its policy keys change from [${keysBefore}] to [${keys}]`)
   if (queue.lists().some(({ count }) => count > 0) && 'message-ttl' in policies.definition)
     changes.push('its stored messages keep their present time to live, whatever a policy sets')
   if (queue.shape.lifetime === 'durable' && after.ignoresPriority && !before.ignoresPriority)

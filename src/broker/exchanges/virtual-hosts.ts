@@ -5,7 +5,7 @@ import type { Scope } from '../../base/scope.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { StepJobs } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import type { HostEntry } from '../../protocol/catalogue/hosts.ts'
+import { HOST_FLAGS, type HostEntry } from '../../protocol/catalogue/hosts.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
 import { routeDeadLetter } from './dead-letters.ts'
@@ -134,7 +134,7 @@ export class VirtualHosts {
   /** Returns settings that may be stored. @throws MqError */
   changed(name: string, before: HostSettings | undefined, changes: Partial<HostSettings>): HostSettings {
     const settings = changedHost(name, before ?? DEFAULT_SETTINGS, changes)
-    if (settings.isProtected || settings.isTraced) this.#parts.useQueueRules()
+    if (HOST_FLAGS.some((flag) => settings[flag])) this.#parts.useQueueRules()
     return settings
   }
 
@@ -155,7 +155,7 @@ export class VirtualHosts {
   /** Follows an entry of the catalogue that places a host here. */
   take(name: string, { carried = '[]', id, settings }: HostEntry): void {
     if (!settings) return
-    const flags = { isProtected: false, isTraced: false }
+    const flags = Object.fromEntries(HOST_FLAGS.map((flag) => [flag, false]))
     // the group that has written the entry can have a higher level
     this.put(name, { ...flags, ...settings, ...(!this.#parts.engine.allowsNewRules && flags) })
     const { state } = this.#ensure(name)

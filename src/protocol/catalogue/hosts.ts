@@ -14,11 +14,15 @@ export type HostSettings = {
   readonly defaultQueueType: (typeof QUEUE_TYPES)[number]
   /** `max-connections` and `max-queues`. Negative or absent: no limit. */
   readonly limits: Readonly<Record<string, number>>
-  /** Whether it cannot be deleted. Both flags need `QUEUE_RULES`, and are stored only if they are true. */
+  /** Whether it cannot be deleted. All flags need `QUEUE_RULES`, and are stored only if they are true. */
   readonly isProtected?: boolean
   /** Has no effect. Tools that have set it expect to read it. */
   readonly isTraced?: boolean
+  /** Whether quorum queues have no default delivery limit, as in RabbitMQ 3. */
+  readonly lacksDeliveryLimit?: boolean
 }
+
+export const HOST_FLAGS = ['isProtected', 'isTraced', 'lacksDeliveryLimit'] as const
 
 /** A virtual host. Its queues, exchanges, bindings and policies stay with its group. */
 export type HostEntry = {
@@ -44,8 +48,9 @@ export const HOSTS: Kind<HostEntry> = {
         tags: settings.texts('tags'),
         defaultQueueType: settings.word('defaultQueueType', QUEUE_TYPES),
         limits: Object.fromEntries(settings.table('limits', readInteger)),
-        ...(settings.flag('isProtected', false) && { isProtected: true }),
-        ...(settings.flag('isTraced', false) && { isTraced: true }),
+        ...Object.fromEntries(
+          HOST_FLAGS.filter((name) => settings.flag(name, false)).map((name) => [name, true]),
+        ),
       },
       carried: fields.optionalText('carried'),
     }

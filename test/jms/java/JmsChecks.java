@@ -189,19 +189,24 @@ record JmsChecks(ConnectionFactory factory) {
         return factory instanceof ActiveMQConnectionFactory;
     }
 
-    /** Rolls a message of each queue back until the client or the broker gives up. */
+    /** Rolls a message of each queue back until the client or the broker gives up, and lets another one expire. */
     private void givenUp(String name, String deadLetterQueue, String... queues) throws Exception {
         try (var plain = new Jms(factory); var jms = new Jms(factory, SESSION_TRANSACTED, null)) {
             var dead = plain.session.createConsumer(plain.queue(deadLetterQueue), "origin = '" + name + "'");
             for (var queue : queues) {
                 plain.producer.send(plain.queue(queue), plain.text(queue, "origin", name));
                 var consumer = jms.consumer(jms.queue(queue));
-                // a quorum queue has its own limit
-                for (int left = isOpenWire() ? 7 : queue.endsWith("quorum") ? 21 : 10; left > 0; left--) {
+                for (int left = isOpenWire() ? 7 : 10; left > 0; left--) {
                     expect(consumer, queue);
                     jms.session.rollback();
                 }
                 expect(dead, queue);
+                consumer.close();
+                plain.producer.send(plain.queue(queue), plain.text("expired", "origin", name), DeliveryMode.PERSISTENT, 4, 50);
+                Thread.sleep(200);
+                try (var late = plain.consumer(plain.queue(queue))) {
+                    expect(dead, "expired");
+                }
             }
         }
     }
@@ -224,12 +229,15 @@ record JmsChecks(ConnectionFactory factory) {
         var patient = openWire(OPENWIRE_URL);
         patient.getRedeliveryPolicy().setMaximumRedeliveries(-1);
         try (var jms = new Jms(patient)) {
-            jms.send(jms.queue(name), "a");
-            for (int left = 25; left > 0; left--) {
-                var session = jms.connection.createSession(true, SESSION_TRANSACTED);
-                expect(session.createConsumer(jms.queue(name)), "a");
-                session.rollback();
-                session.close();
+            for (var queue : List.of(jms.queue(name), jms.queue("declared.quorum"))) {
+                jms.send(queue, "a");
+                for (int left = 25; left > 0; left--) {
+                    var session = jms.connection.createSession(true, SESSION_TRANSACTED);
+                    expect(session.createConsumer(queue), "a");
+                    session.rollback();
+                    session.close();
+                }
+                jms.drain(queue, "a");
             }
         }
     }
@@ -237,10 +245,10 @@ record JmsChecks(ConnectionFactory factory) {
     private void arrivalOrder(String name) throws Exception {
         try (var jms = new Jms(factory, AUTO_ACKNOWLEDGE, name)) {
             jms.session.createDurableSubscriber(jms.topic(name), "s").close();
-            for (var to : List.of(jms.queue(name), jms.topic(name)))
+            for (var to : List.of(jms.queue(name), jms.queue("declared.quorum"), jms.topic(name)))
                 for (var body : List.of("4", "9", "0", "5"))
                     jms.producer.send(to, jms.text(body, "JMSXGroupID", "order"), DeliveryMode.PERSISTENT, Integer.parseInt(body), 0);
-            expect(jms.consumer(jms.queue(name)), "4", "9", "0", "5");
+            for (var queue : List.of(name, "declared.quorum")) expect(jms.consumer(jms.queue(queue)), "4", "9", "0", "5");
             expect(jms.session.createDurableSubscriber(jms.topic(name), "s"), "4", "9", "0", "5");
         }
     }

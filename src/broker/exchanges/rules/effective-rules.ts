@@ -2,14 +2,16 @@ import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
 import type { QueueRules } from '../../queues/model/queue-rules.ts'
 import type { AppliedPolicies, QueueType } from '../model/definitions.ts'
 import type { Table, Value } from '../model/table.ts'
-import { JMS_RETURNS_MAX, type JmsRules, jmsRulesOf, type RuleContext } from './jms-rules.ts'
+import { type JmsRules, jmsRulesOf, type RuleContext } from './jms-rules.ts'
 import type { Declaration } from './queue-arguments.ts'
 import { merged, settingOfArgument } from './settings.ts'
 
 const NO_LIMIT = Number.POSITIVE_INFINITY
 
 /** RabbitMQ 4.2's quorum queues have two priorities, which they deliver in the ratio 2:1. */
-const QUORUM = { highFrom: 5, overtakesMax: 2, deliveryLimit: 20 } as const
+const QUORUM = { highFrom: 5, overtakesMax: 2 } as const
+
+export const QUORUM_DELIVERY_LIMIT = 20
 
 const JMS_PRIORITY_MAX = 9
 
@@ -23,6 +25,7 @@ export class EffectiveRules implements QueueRules {
   readonly overflow: QueueRules['overflow']
   readonly mayOvershoot: boolean
   readonly ignoresPriority: boolean
+  readonly hasOwnOrder: boolean
   readonly overtakesMax: number
   readonly servesOnArrival: boolean
   readonly singleConsumer: QueueRules['singleConsumer']
@@ -32,6 +35,8 @@ export class EffectiveRules implements QueueRules {
   readonly hasOwnReturnsMax: boolean
   readonly requeuesAtBack: boolean
   readonly hasDeadLetters: boolean
+  /** `deadLetterQueueFor` keeps those that a client of JMS has sent. */
+  readonly reportsExpired = true
   /** Whether a dead letter waits until it has destinations, and all of them take it. */
   readonly holdsDeadLetters: boolean
   readonly jms: JmsRules
@@ -51,7 +56,9 @@ export class EffectiveRules implements QueueRules {
     this.#isQuorum = isQuorum
     this.#levels = jms.isJmsQueue || jms.hasPriorities ? 'jms' : declaration.type
     this.#priorityMax = limitOf(settings['max-priority'] ?? (this.#levels === 'jms' ? JMS_PRIORITY_MAX : 0))
-    this.ignoresPriority = this.#levels !== 'quorum' && !jms.hasPriorities && !('max-priority' in settings)
+    const hasPriorities = jms.hasPriorities || 'max-priority' in settings
+    this.ignoresPriority = !hasPriorities && this.#levels !== 'quorum'
+    this.hasOwnOrder = hasPriorities || !context.allowsNewRules
     this.policies = policies
     this.settings = settings
     this.ttlMs = limitOf(settings['message-ttl'])
@@ -63,10 +70,11 @@ export class EffectiveRules implements QueueRules {
     this.mayOvershoot = isQuorum
     this.overtakesMax = this.#levels === 'quorum' ? QUORUM.overtakesMax : NO_LIMIT
     this.servesOnArrival = !jms.isJmsQueue
-    if (settings['single-active-consumer']) this.singleConsumer = isQuorum ? 'highest' : 'oldest'
+    this.singleConsumer = singleConsumerOf(settings, isQuorum)
     this.flagsOnlyReturns = jms.isJmsQueue
-    this.returnsMax = returnsMaxOf(settings, jms, isQuorum)
-    this.hasOwnReturnsMax = hasOwnLimit(settings, jms, isQuorum)
+    const ownReturnsMax = ownReturnsMaxOf(settings, jms)
+    this.returnsMax = ownReturnsMax ?? defaultReturnsMax(isQuorum, context)
+    this.hasOwnReturnsMax = ownReturnsMax !== undefined
     this.countsReturns = isQuorum || jms.isJmsQueue || this.returnsMax < NO_LIMIT
     this.requeuesAtBack = isQuorum && this.returnsMax === NO_LIMIT
     this.hasDeadLetters =
@@ -99,20 +107,22 @@ export class EffectiveRules implements QueueRules {
   }
 }
 
+function singleConsumerOf(settings: Table, isQuorum: boolean): QueueRules['singleConsumer'] {
+  if (!settings['single-active-consumer']) return undefined
+  return isQuorum ? 'highest' : 'oldest'
+}
+
 function overflowOf({ overflow }: Table, isQuorum: boolean): QueueRules['overflow'] {
   if (overflow === 'reject-publish-dlx' && !isQuorum) return 'refuseAsDeadLetter'
   return overflow === 'reject-publish' ? 'refuse' : 'dropOldest'
 }
 
-function hasOwnLimit(settings: Table, jms: JmsRules, isQuorum: boolean): boolean {
-  return (isQuorum && !jms.isJmsQueue) || (settings['delivery-limit'] ?? jms.returnsMax) !== undefined
+function defaultReturnsMax(isQuorum: boolean, { lacksDeliveryLimit }: RuleContext): number {
+  return isQuorum && !lacksDeliveryLimit ? QUORUM_DELIVERY_LIMIT : NO_LIMIT
 }
 
-function returnsMaxOf(settings: Table, jms: JmsRules, isQuorum: boolean): number {
-  const given = settings['delivery-limit']
-  if (given !== undefined) return Math.min(limitOf(given), jms.returnsMax ?? NO_LIMIT)
-  if (isQuorum) return jms.returnsMax ?? QUORUM.deliveryLimit
-  return jms.returnsMax ?? (jms.isJmsQueue ? JMS_RETURNS_MAX : NO_LIMIT)
+function ownReturnsMaxOf({ 'delivery-limit': given }: Table, { returnsMax }: JmsRules): number | undefined {
+  return given === undefined ? returnsMax : Math.min(limitOf(given), returnsMax ?? NO_LIMIT)
 }
 
 function settingsOf(declaration: Declaration, policy: Table): Table {

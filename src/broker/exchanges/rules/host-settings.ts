@@ -1,3 +1,4 @@
+import { HOST_FLAGS } from '../../../protocol/catalogue/hosts.ts'
 import { type HostSettings, QUEUE_TYPES } from '../model/definitions.ts'
 import { unmet } from '../model/host-error.ts'
 import { checkName, storedText } from './value-checks.ts'
@@ -8,8 +9,8 @@ export function changedHost(
   before: HostSettings,
   changes: Partial<HostSettings>,
 ): HostSettings {
-  const { isProtected, isTraced, ...others } = { ...before, ...changes }
-  const settings = { ...others, ...(isProtected && { isProtected }), ...(isTraced && { isTraced }) }
+  const settings = { ...before, ...changes }
+  for (const flag of HOST_FLAGS) if (!settings[flag]) delete settings[flag]
   checkHost(name, settings)
   return settings
 }

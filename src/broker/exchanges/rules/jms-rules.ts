@@ -7,7 +7,7 @@ export const DEAD_LETTER_QUEUE_ARGUMENT = 'x-jms-dead-letter-queue'
 /** The name is that of ActiveMQ Classic. */
 const DEFAULT_DEAD_LETTER_QUEUE = 'ActiveMQ.DLQ'
 
-/** Ten deliveries, as in Artemis. */
+/** For consumers that set no limit themselves: ten deliveries, as in Artemis. */
 export const JMS_RETURNS_MAX = 9
 
 /** In the name of a dead-letter queue, it stands for the queue in which the message has died. */
@@ -23,7 +23,7 @@ export interface JmsRules {
   readonly dropsExpired: boolean
   /** Can have the placeholder. Undefined: dead messages are dropped. */
   readonly deadLetterQueue: string | undefined
-  /** Otherwise the dead-letter queue gets only the messages that a consumer of JMS or STOMP gives up. */
+  /** Otherwise the dead-letter queue gets only what clients of JMS or STOMP give up, or have sent with an expiry. */
   readonly isForAllDeaths: boolean
   /** Undefined if no key sets it. */
   readonly returnsMax: number | undefined
@@ -33,7 +33,9 @@ export interface JmsRules {
 export interface RuleContext {
   /** See `QueueEngine.allowsNewRules`. */
   readonly allowsNewRules: boolean
-  /** See `isLastQueue`. */
+  /** See `HostSettings`. */
+  readonly lacksDeliveryLimit?: boolean
+  /** See `isDeadLetterQueue`. Such a queue has no delivery limit, and passes on only what consumers give up. */
   readonly isLast?: boolean
 }
 
@@ -47,10 +49,11 @@ export function jmsRulesOf(declaration: Declaration, settings: Table, context: R
     isJmsQueue,
     isSubscription: kind === 'subscription' || kind === 'shared',
     dropsExpired: !declaration.isDurable && kind !== 'queue',
-    deadLetterQueue: isLast
-      ? undefined
-      : deadLetterRuleOf(String(name ?? DEFAULT_DEAD_LETTER_QUEUE), declaration),
-    isForAllDeaths: isJmsQueue || (name ?? limit) !== undefined,
+    deadLetterQueue: deadLetterRuleOf(
+      isLast || name === undefined ? DEFAULT_DEAD_LETTER_QUEUE : String(name),
+      declaration,
+    ),
+    isForAllDeaths: !isLast && (isJmsQueue || (name ?? limit) !== undefined),
     returnsMax: returnsMaxOf(isLast ? -1 : limit),
     hasPriorities: allowsNewRules ? hasPriorities === true : isJmsQueue,
   }
@@ -72,8 +75,8 @@ export function deadLetterQueueOf(queue: string, rule: string): string {
   return Buffer.byteLength(name) > NAME_BYTES_MAX ? DEFAULT_DEAD_LETTER_QUEUE : name
 }
 
-/** Whether dead letters end in this queue. The name decides, because a consumer can create it before the first one. */
-export function isLastQueue(name: string, { deadLetterQueue: rule = '' }: JmsRules): boolean {
+/** The name decides, because a consumer can create it before the first dead letter. @param rule see `JmsRules.deadLetterQueue` */
+export function isDeadLetterQueue(name: string, rule = ''): boolean {
   const at = rule.indexOf(PLACEHOLDER)
   if (name === DEFAULT_DEAD_LETTER_QUEUE || name === rule) return true
   return at >= 0 && name.startsWith(rule.slice(0, at)) && name.endsWith(rule.slice(at + PLACEHOLDER.length))

@@ -1,11 +1,11 @@
 import type { Logger } from '../../../base/host.ts'
 import type { Queue, QueueShape } from '../../queues/model/queue.ts'
 import type { PolicyKind } from '../model/change.ts'
-import type { AppliedPolicies, ExchangeDefinition, Policy } from '../model/definitions.ts'
+import type { AppliedPolicies, ExchangeDefinition, HostSettings, Policy } from '../model/definitions.ts'
 import { NO_FIELDS } from '../model/table.ts'
 import { EffectiveRules } from './effective-rules.ts'
 import { inertSettings } from './inert-settings.ts'
-import { hasJmsSetting, isLastQueue, type RuleContext } from './jms-rules.ts'
+import { hasJmsSetting, isDeadLetterQueue, type RuleContext } from './jms-rules.ts'
 import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
 import { merged } from './settings.ts'
@@ -21,17 +21,19 @@ export class RuleBook {
   readonly lists: Readonly<Record<PolicyKind, PolicyList>>
   readonly #log: Logger
   readonly #level: RuleContext
+  readonly #settingsOf: () => HostSettings
   /** By the names of the policy and the operator policy. */
   readonly #matches = new Map<string | undefined, Map<string | undefined, Match>>()
   #byExchange = new WeakMap<ExchangeDefinition, AppliedPolicies>()
 
-  constructor(log: Logger, level: RuleContext) {
+  constructor(log: Logger, level: RuleContext, settingsOf: () => HostSettings) {
     this.lists = { policy: new PolicyList(log), operatorPolicy: new PolicyList(log) }
     this.#log = log
     this.#level = level
+    this.#settingsOf = settingsOf
   }
 
-  /** Call this after a change of a list. */
+  /** Call this after a change of a list, or of the host's default delivery limit. */
   refresh(): void {
     this.#matches.clear()
     this.#byExchange = new WeakMap()
@@ -48,16 +50,17 @@ export class RuleBook {
     const declaration = declarationOf(shape)
     const match = this.#match(declaration.type, name, allowsNewRules)
     const shared = match.rules[Number(allowsNewRules)] as WeakMap<QueueShape, EffectiveRules>
+    const context = { allowsNewRules, lacksDeliveryLimit: this.#settingsOf().lacksDeliveryLimit === true }
     let rules = shared.get(shape)
     if (!rules) {
-      rules = new EffectiveRules(declaration, match.applied, { allowsNewRules })
+      rules = new EffectiveRules(declaration, match.applied, context)
       shared.set(shape, rules)
       const settings = [...inertSettings(declaration.arguments, 'x-'), ...rules.conflicts()]
       if (settings.length > 0)
         this.#log.warn({ vhost: shape.space, queue: name, settings }, 'some queue settings have no effect')
     }
-    return isLastQueue(name, rules.jms)
-      ? new EffectiveRules(declaration, match.applied, { allowsNewRules, isLast: true })
+    return isDeadLetterQueue(name, rules.jms.deadLetterQueue)
+      ? new EffectiveRules(declaration, match.applied, { ...context, isLast: true })
       : rules
   }
 
@@ -73,9 +76,8 @@ export class RuleBook {
   #match(target: PolicyTarget, name: string, allowsNewRules = true): Match {
     const { operatorPolicy, policy } = this.lists
     const find = (list: PolicyList): Policy | undefined => {
-      // in 0.12.0, a policy with a key of JMS matches no quorum queue
       for (const each of list.matches(target, name))
-        if (allowsNewRules || target !== 'quorum' || !hasJmsSetting(each.definition)) return each
+        if (!skips(each, target, name, allowsNewRules)) return each
       return undefined
     }
     const [user, operator] = [find(policy), find(operatorPolicy)]
@@ -91,4 +93,12 @@ export class RuleBook {
     }
     return match
   }
+}
+
+function skips({ definition }: Policy, target: PolicyTarget, name: string, allowsNewRules: boolean): boolean {
+  // in 0.12.0, a policy with a key of JMS matches no quorum queue
+  if (!allowsNewRules) return target === 'quorum' && hasJmsSetting(definition)
+  // its limits would destroy the dead letters that it asks for
+  const rule = definition['jms-dead-letter-queue']
+  return target !== 'exchange' && typeof rule === 'string' && isDeadLetterQueue(name, rule)
 }

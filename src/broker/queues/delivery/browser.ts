@@ -3,7 +3,7 @@ import type { Receiver } from '../model/receiver.ts'
 import { NO_ID } from '../model/runs.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 import { expiryOf } from './expiry.ts'
-import { firstCursor, type QueueCursor } from './queue-cursor.ts'
+import { firstCursor, ignoresPriorityFor, type QueueCursor } from './queue-cursor.ts'
 
 const ignore = (): void => undefined
 
@@ -34,7 +34,12 @@ export class Browser {
   step(nowMs: number): boolean {
     if (this.isCancelled || this.#receiver.credit <= 0) return false
     const { journal, rulesOf } = this.#parts
-    const cursor = firstCursor(this.#cursors, rulesOf(this.#queue), this.headOf, journal.readableEnd)
+    const cursor = firstCursor(
+      this.#cursors,
+      ignoresPriorityFor(rulesOf(this.#queue), this.#receiver),
+      this.headOf,
+      journal.readableEnd,
+    )
     return cursor !== undefined && this.#show(cursor, this.headOf(cursor), nowMs)
   }
 

@@ -10,7 +10,7 @@ import type { DeliveryParts } from './delivery-parts.ts'
 import { expiryOf, mayExpire } from './expiry.ts'
 import type { Group } from './groups.ts'
 import { Lease, type Outcome } from './lease.ts'
-import { QueueCursor } from './queue-cursor.ts'
+import { ignoresPriorityFor, QueueCursor } from './queue-cursor.ts'
 import { Removals } from './removals.ts'
 import { Selection } from './selection.ts'
 
@@ -34,6 +34,7 @@ export class Dispatcher {
   #dryCalls: Map<Receiver, { readonly callback: () => void; readonly end: number }> | undefined
   #deliveredCount = 0
   #overtakes = 0
+  #requeueCount = 0
   /** Whether consumers were waiting when the ready messages arrived. These do not expire during their own commit. */
   #isFlowing = false
 
@@ -202,10 +203,10 @@ export class Dispatcher {
   #release(lease: Lease, outcome: Outcome): void {
     const isCounted = outcome === 'returned' || outcome === 'requeued'
     const { agenda, edits, journal, rulesOf } = this.#parts
-    const { bytes, cursor, deadLetters, id, returnCount } = lease
+    const { bytes, cursor, defaults, id, returnCount } = lease
     const rules = rulesOf(this.queue)
-    const { returnsMax } = rules.hasOwnReturnsMax ? rules : (deadLetters ?? rules)
-    if (isCounted && (rules.countsReturns || deadLetters))
+    const { returnsMax } = rules.hasOwnReturnsMax ? rules : (defaults ?? rules)
+    if (isCounted && (rules.countsReturns || defaults))
       edits.setReturns(this.queue, cursor.list, id, returnCount + 1)
     else if (outcome === 'flagged' && rules.flagsOnlyReturns && !cursor.list.returns?.has(id))
       edits.setReturns(this.queue, cursor.list, id, 0)
@@ -213,7 +214,8 @@ export class Dispatcher {
     else {
       // selectors and groups rely on the order of the ids
       const isAtBack = outcome === 'requeued' && rules.requeuesAtBack && !this.#selection
-      cursor.release(id, bytes, isAtBack ? journal.messages.queue.nextOffset : undefined)
+      const end = journal.messages.queue.nextOffset
+      cursor.release(id, bytes, isAtBack ? { id, end, serial: this.#requeueCount++ } : undefined)
       this.#selection?.released(cursor, id)
     }
     agenda.wake(this.queue)
@@ -243,30 +245,35 @@ export class Dispatcher {
     let end = this.#parts.journal.readableEnd
     for (const cursor of this.cursors) {
       const head = this.#headOf(cursor, consumer)
-      if (head >= end) continue
+      if (head >= end || this.#isOvertaken(cursor)) continue
       oldest = cursor
       end = head
     }
     return oldest
   }
 
-  #nextCursor(
-    { ignoresPriority, overtakesMax, servesOnArrival }: QueueRules,
-    consumer: Receiver | undefined,
-  ): QueueCursor | undefined {
-    if (ignoresPriority) return this.#oldestFor(consumer)
+  #nextCursor(rules: QueueRules, consumer: Receiver | undefined): QueueCursor | undefined {
+    const { overtakesMax, servesOnArrival } = rules
+    if (ignoresPriorityFor(rules, consumer)) return this.#oldestFor(consumer)
     if (servesOnArrival && consumer && this.#isFlowing && !this.#selection && this.cursors.length > 1) {
       const oldest = this.#oldestFor(consumer)
       if (oldest && oldest.head >= oldest.position) return oldest
     }
     let highest: QueueCursor | undefined
     for (const cursor of this.cursors) {
-      if (this.#headOf(cursor, consumer) >= this.#parts.journal.readableEnd) continue
+      if (this.#headOf(cursor, consumer) >= this.#parts.journal.readableEnd || this.#isOvertaken(cursor))
+        continue
       if (highest) return this.#overtakes < overtakesMax ? highest : cursor
       highest = cursor
     }
     this.#overtakes = 0
     return highest
+  }
+
+  #isOvertaken(cursor: QueueCursor): boolean {
+    if (cursor.hasRequeued && !this.#selection)
+      for (const other of this.cursors) if (other !== cursor && cursor.waitsFor(other)) return true
+    return false
   }
 
   #isOverLimit({ bytesMax, countMax, overflow }: QueueRules): boolean {
@@ -324,7 +331,7 @@ export class Dispatcher {
   #deliver(cursor: QueueCursor, consumer: Receiver | undefined, message: QueueMessage, group?: Group): void {
     const { totals } = this.#parts
     const lease = new Lease(this, cursor, message.id, message.bodyBytes)
-    lease.deadLetters = consumer?.deadLetters
+    lease.defaults = consumer?.defaults
     lease.group = group
     this.#deliveredCount++
     this.#overtakes = cursor === this.cursors[0] ? this.#overtakes + 1 : 0

@@ -17,7 +17,7 @@ export class Lease implements Delivery {
   readonly isRedelivered: boolean
   readonly returnCount: number
   /** Those of its consumer. */
-  deadLetters: Receiver['deadLetters']
+  defaults: Receiver['defaults']
   group: Group | undefined
   /** See `Delivery.reject`. */
   cause: string | undefined

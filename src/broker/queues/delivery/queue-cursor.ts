@@ -3,10 +3,10 @@ import { COUNT_MAX } from '../journal/record-window.ts'
 import { IdBits } from '../model/id-bits.ts'
 import type { MessageList } from '../model/queue.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
-import { redeliveriesOf } from '../model/receiver.ts'
+import { type Receiver, redeliveriesOf } from '../model/receiver.ts'
 import { NO_ID, type Runs, unionOf, without } from '../model/runs.ts'
 import { Cursor, RUNS_AHEAD, SKIPPED_MAX } from './cursor.ts'
-import { Requeued } from './requeued.ts'
+import { type Place, Requeued } from './requeued.ts'
 
 /** How many messages a mark is ahead. A crash flags them as redelivered, so it grows only when consumers wait for it. */
 const [LEAD_MIN, LEAD_MAX] = [32, 8192]
@@ -51,8 +51,13 @@ export class QueueCursor {
   /** The id of the first ready message, or `NO_ID`. */
   get head(): number {
     if (this.readyCount === this.#fresh.readyCount) return this.#fresh.head
-    const first = this.#inPlaceFrom(0)
-    return this.#requeued?.headBefore(first) ?? first
+    return this.#requeuedHead?.id ?? this.#inPlaceFrom(0)
+  }
+
+  /** Whether its head is requeued, and must wait for the head of another list. */
+  waitsFor(other: QueueCursor): boolean {
+    const [own, others] = [this.#requeuedHead, other.#requeuedHead]
+    return own !== undefined && (others ? others.serial < own.serial : other.head < own.end)
   }
 
   /** Whether the order of the ready messages would be lost with this cursor. */
@@ -143,14 +148,14 @@ export class QueueCursor {
     this.#skipped.add(id)
   }
 
-  /** @param end it waits behind the messages below this id. Default: it returns to its place */
-  release(id: number, bytes: number, end?: number): void {
-    if (end === undefined) {
+  /** @param place default: it returns to its own */
+  release(id: number, bytes: number, place?: Place): void {
+    if (!place) {
       this.#released ??= new IdBits()
       this.#released.add(id)
     } else {
       this.#requeued ??= new Requeued()
-      this.#requeued.add(id, end)
+      this.#requeued.add(place)
     }
     this.readyCount++
     this.readyBytes += bytes
@@ -188,6 +193,11 @@ export class QueueCursor {
     }
   }
 
+  get #requeuedHead(): Place | undefined {
+    const first = this.#requeued?.first
+    return first && first.end <= this.#inPlaceFrom(0) ? first : undefined
+  }
+
   /** Like `nextFrom` for an id below the position, without the requeued messages. */
   #inPlaceFrom(id: number): number {
     return Math.min(
@@ -211,6 +221,10 @@ export class QueueCursor {
   }
 }
 
+export function ignoresPriorityFor(rules: QueueRules, receiver?: Receiver): boolean {
+  return rules.ignoresPriority === true || (receiver?.defaults !== undefined && !rules.hasOwnOrder)
+}
+
 /**
  * The cursor whose head a browser shows first.
  * @param cursors the highest level first
@@ -218,7 +232,7 @@ export class QueueCursor {
  */
 export function firstCursor(
   cursors: readonly QueueCursor[],
-  { ignoresPriority }: QueueRules,
+  ignoresPriority: boolean,
   headOf: (cursor: QueueCursor) => number,
   end: number,
 ): QueueCursor | undefined {

@@ -6,7 +6,7 @@ import type { QueueMessage } from '../model/queue-message.ts'
 import type { QueueRules } from '../model/queue-rules.ts'
 import { NO_ID } from '../model/runs.ts'
 import type { Dispatcher } from './dispatcher.ts'
-import { firstCursor, type QueueCursor } from './queue-cursor.ts'
+import { firstCursor, ignoresPriorityFor, type QueueCursor } from './queue-cursor.ts'
 
 export interface BrowseRequest {
   readonly skip: number
@@ -73,7 +73,7 @@ function* readyOf(
   const positions = new Map<QueueCursor, number>()
   const headOf = (cursor: QueueCursor): number => cursor.nextFrom(positions.get(cursor) ?? 0)
   for (;;) {
-    const cursor = firstCursor(cursors, rules, headOf, NO_ID)
+    const cursor = firstCursor(cursors, ignoresPriorityFor(rules), headOf, NO_ID)
     if (!cursor) return
     const id = headOf(cursor)
     positions.set(cursor, id + 1)

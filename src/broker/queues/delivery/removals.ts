@@ -56,7 +56,7 @@ export class Removals {
   kill(lease: Lease, reason: DeathReason, message?: QueueMessage): void {
     const { agenda, totals } = this.#parts
     totals.deaths[reason]++
-    if (!this.#needsLetter(lease)) this.remove(lease)
+    if (!this.#needsLetter({ lease, reason }, message)) this.remove(lease)
     else if (message) this.#publish({ lease, reason }, message)
     else if (this.#due.push({ lease, reason }) === 1) agenda.wake(this.#queue)
   }
@@ -76,13 +76,18 @@ export class Removals {
     return true
   }
 
-  #needsLetter({ deadLetters }: Lease): boolean {
-    return deadLetters !== undefined || this.#parts.rulesOf(this.#queue).hasDeadLetters
+  #needsLetter({ lease, reason }: Death, message: QueueMessage | undefined): boolean {
+    const { hasDeadLetters, reportsExpired } = this.#parts.rulesOf(this.#queue)
+    if (hasDeadLetters || lease.defaults) return true
+    return reportsExpired === true && reason === 'expired' && (message?.ttlMs ?? -1) >= 0
   }
 
   #publish({ lease, reason }: Death, message: QueueMessage): void {
     const { deadLetter, scope, source } = this.#parts
-    if (!this.#needsLetter(lease) || deadLetter(this.#queue, message, { reason, cause: lease.cause }))
+    if (
+      !this.#needsLetter({ lease, reason }, message) ||
+      deadLetter(this.#queue, message, { reason, cause: lease.cause })
+    )
       this.remove(lease)
     else {
       this.#countHeld(lease, 1)

@@ -1,26 +1,32 @@
 import { IdBits } from '../model/id-bits.ts'
 
+/** The place of a requeued message. */
+export interface Place {
+  readonly id: number
+  /** It is behind the messages below this id. */
+  readonly end: number
+  /** Orders the requeued messages of all lists of a queue. */
+  readonly serial: number
+}
+
 /** Ready messages that wait behind those which their queue had when they returned. This order is not stored. */
 export class Requeued {
   readonly ids: IdBits = new IdBits()
-  /** Pairs from `#at` on: an id, which may have left, and the first id that is behind it. */
-  #order: number[] = []
+  /** From `#at` on. Some of their messages may have left. */
+  #places: Place[] = []
   #at = 0
 
-  add(id: number, end: number): void {
-    this.ids.add(id)
-    this.#order.push(id, end)
+  add(place: Place): void {
+    this.ids.add(place.id)
+    this.#places.push(place)
   }
 
-  /** @param other the first of the other ready messages, or `NO_ID` */
-  headBefore(other: number): number {
-    while (this.#at < this.#order.length && !this.ids.has(this.#order[this.#at] as number)) this.#at += 2
-    if (2 * this.#at > this.#order.length) {
-      this.#order = this.#order.slice(this.#at)
+  get first(): Place | undefined {
+    while (this.#at < this.#places.length && !this.ids.has((this.#places[this.#at] as Place).id)) this.#at++
+    if (2 * this.#at > this.#places.length) {
+      this.#places = this.#places.slice(this.#at)
       this.#at = 0
     }
-    return (this.#order[this.#at + 1] ?? Number.POSITIVE_INFINITY) <= other
-      ? (this.#order[this.#at] as number)
-      : other
+    return this.#places[this.#at]
   }
 }

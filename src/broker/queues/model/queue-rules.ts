@@ -22,6 +22,8 @@ export interface QueueRules {
   levelOf(priority: number, lacksPriority?: boolean): number
   /** Whether all lists deliver in the order of arrival instead. */
   readonly ignoresPriority?: boolean
+  /** See `Receiver.defaults`. */
+  readonly hasOwnOrder?: boolean
   /** After so many messages of a higher list, a waiting lower list delivers one. */
   readonly overtakesMax: number
   /** Whether a waiting consumer gets new messages in the order of their arrival, also those of one commit. */
@@ -34,12 +36,14 @@ export interface QueueRules {
   readonly flagsOnlyReturns?: boolean
   /** A message dies when it returns more often. Requires `countsReturns`. */
   readonly returnsMax: number
-  /** See `Receiver.deadLetters`. */
+  /** See `Receiver.defaults`. */
   readonly hasOwnReturnsMax?: boolean
   /** Whether a requeued message waits behind the others, so that it cannot block them. */
   readonly requeuesAtBack?: boolean
   /** Whether messages that die are passed to `QueueOwner.deadLetter`. */
   readonly hasDeadLetters: boolean
+  /** Whether that holds in any case for a message that expires, and has a time to live of its own. */
+  readonly reportsExpired?: boolean
 }
 
 export const PLAIN_RULES: QueueRules = {

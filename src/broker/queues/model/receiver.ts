@@ -33,10 +33,10 @@ export interface Receiver {
   /** While a queue has such consumers, only one of them gets messages. */
   readonly isExclusive?: boolean
   /**
-   * Set if the messages that it gives up go to `QueueOwner.deadLetter` in each queue. Their returns are counted, and
-   * this limit applies unless the queue `hasOwnReturnsMax`.
+   * Set for a consumer with the habits of JMS. What it gives up goes to `QueueOwner.deadLetter` in each queue. This limit
+   * applies unless the queue `hasOwnReturnsMax`, and it gets the order of arrival unless the queue `hasOwnOrder`.
    */
-  readonly deadLetters?: Pick<QueueRules, 'returnsMax'> | undefined
+  readonly defaults?: Pick<QueueRules, 'returnsMax'> | undefined
   /** Other messages stay ready for other consumers. The result depends only on the arguments: see `redeliveriesOf`. */
   readonly accepts?: ((message: QueueMessage, redeliveries: number) => boolean) | undefined
   /**

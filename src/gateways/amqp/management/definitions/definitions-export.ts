@@ -10,6 +10,8 @@ type Lists = Record<string, Iterable<Table>>
 const OF_HOST = {
   parameters: parametersOf,
   policies: ({ policies }) => policies.all().map((policy) => ({ name: policy.name, ...policyJson(policy) })),
+  // RabbitMQ ignores a section that it does not know
+  default_delivery_limits: ({ settings }) => (settings.lacksDeliveryLimit ? [{ value: -1 }] : []),
   *queues({ queues }) {
     for (const queue of queues.all()) if (!queues.ownerOf(queue)) yield queueJson(queues.definitionOf(queue))
   },

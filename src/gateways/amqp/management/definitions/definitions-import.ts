@@ -287,6 +287,7 @@ export class DefinitionsImport {
       else this.#note(section.name, problem)
     }
     const count = (): void => {
+      if (section.isUncounted) return
       taken[section.name] = (taken[section.name] ?? 0) + 1
       const unasked = fields.unasked()
       if (unasked.length > 0) note(`no effect: ${firstFew(unasked).join(', ')}`)
@@ -312,7 +313,7 @@ export class DefinitionsImport {
         warn: note,
       })
       if (result instanceof Promise) return result.then(count, leave)
-      if (!section.isIgnored) count()
+      count()
     } catch (error) {
       leave(error)
     }
@@ -369,5 +370,6 @@ function titleOf({ kind }: Section, { whole }: JsonFields, vhost: string | undef
   const names = [whole.name, whole.user, whole.source, whole.destination].flatMap(
     (each) => textOf(each) ?? [],
   )
-  return itemTitle(kind, names.join("' to '"), vhost ?? textOf(whole.vhost))
+  const title = whole.component === 'operator_policy' ? 'operator policy' : kind
+  return itemTitle(title, names.join("' to '"), vhost ?? textOf(whole.vhost))
 }

@@ -22,18 +22,6 @@ const APPLY_TO = {
   exchange: 'exchanges',
 } as const
 
-const NO_LIMIT = { 'delivery-limit': -1 }
-
-/**
- * Only an operator policy lifts the default limit and leaves both arguments and policies as they are. Their
- * limits still apply, because the lower one does.
- */
-const LIFTING = {
-  component: 'operator_policy',
-  name: 'rabbitmq-3-delivery-limit',
-  value: { pattern: '.*', 'apply-to': APPLY_TO.quorum, priority: -1_000_000, definition: NO_LIMIT },
-}
-
 /** Whether a version such as `3.13.7` is before 100 * major + minor. A missing one counts as the latest. */
 export function isBefore(version: string | undefined, limit: number): boolean {
   const [, major = 999, minor] = /^(\d+)\.(\d+)/.exec(version ?? '') ?? []
@@ -44,8 +32,8 @@ export function isBefore(version: string | undefined, limit: number): boolean {
 export class Rabbitmq3Policies {
   readonly #version: string | undefined
   readonly #warn: Warn
-  /** The virtual hosts that get `LIFTING`. */
-  readonly #lifted = new Set<Value | undefined>()
+  /** The virtual hosts of a file of RabbitMQ 3. */
+  readonly #hosts = new Set<Value | undefined>()
   readonly #hasExchangePolicies: boolean
 
   constructor(files: readonly Lists[], version: string | undefined, warn: Warn) {
@@ -56,11 +44,8 @@ export class Rabbitmq3Policies {
       ({ definition }) => isTable(definition) && 'alternate-exchange' in definition,
     )
     if (!isBefore(version, 400)) return
-    for (const { arguments: table, type, vhost } of all('queues'))
-      if (type === 'quorum' || (isTable(table) && table['x-queue-type'] === 'quorum')) this.#lifted.add(vhost)
-    for (const { metadata, name, ...host } of all('vhosts'))
-      if ({ ...(isTable(metadata) && metadata), ...host }.default_queue_type === 'quorum')
-        this.#lifted.add(name)
+    for (const { vhost } of all('queues')) this.#hosts.add(vhost)
+    for (const { name } of all('vhosts')) this.#hosts.add(name)
   }
 
   rewritten(file: Lists): Lists {
@@ -68,22 +53,18 @@ export class Rabbitmq3Policies {
       this.#split(policy, policy, false).map(([name, fields]) => ({ ...fields, name })),
     )
     const parameters = (file.get('parameters') ?? []).flatMap((item): Table[] =>
-      item.component === LIFTING.component && isTable(item.value)
+      item.component === 'operator_policy' && isTable(item.value)
         ? this.#split(item, item.value, true).map(([name, value]) => ({ ...item, name, value }))
         : [item],
     )
     return new Map([...file, ['policies', policies], ['parameters', parameters]])
   }
 
-  /** One more file. */
+  /** One more file. Quorum queues of RabbitMQ 3 have no default delivery limit, not even those that clients declare later. */
   additions(): Lists {
-    const parameters = [...this.#lifted].map((vhost = null) => ({ ...LIFTING, vhost }))
-    for (const { name, vhost } of parameters)
-      this.#warn(
-        itemTitle('operator policy', name, nameIn(vhost)),
-        'added, because the quorum queues of RabbitMQ 3 have no default delivery limit. NServiceBus starts only without this policy, and sets its own',
-      )
-    return new Map([['parameters', parameters]])
+    return new Map([
+      ['default_delivery_limits', [...this.#hosts].map((vhost = null) => ({ vhost, value: -1 }))],
+    ])
   }
 
   /** @returns the names and fields of the policies that replace one: itself, or one for each type that it has matched */
@@ -96,10 +77,7 @@ export class Rabbitmq3Policies {
     const skipped = SKIPS.flatMap(({ before, key, types }) =>
       isBefore(this.#version, before) && Object.keys(definition).some((each) => key.test(each)) ? types : [],
     )
-    // this one hides `LIFTING`, because a queue has only one operator policy
-    const lifts = isOperator && this.#lifted.has(vhost) && !('delivery-limit' in definition)
-    if (!matched.some((type) => skipped.includes(type) || (lifts && type === 'quorum')))
-      return [[name, fields]]
+    if (!matched.some((type) => skipped.includes(type))) return [[name, fields]]
     // at an exchange, it can only set an alternate exchange, or hide a policy that does
     if (isOperator || !this.#hasExchangePolicies) skipped.push('exchange')
     const types = matched.filter((type) => !skipped.includes(type))
@@ -111,11 +89,7 @@ export class Rabbitmq3Policies {
     )
     return types.map((type, index) => [
       index === 0 ? name : `${name}.${APPLY_TO[type]}`,
-      {
-        ...fields,
-        'apply-to': APPLY_TO[type],
-        definition: lifts && type === 'quorum' ? { ...definition, ...NO_LIMIT } : definition,
-      },
+      { ...fields, 'apply-to': APPLY_TO[type] },
     ])
   }
 }

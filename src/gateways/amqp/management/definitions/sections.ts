@@ -11,6 +11,7 @@ import {
 } from '../../../../broker/exchanges/estimates.ts'
 import type { Actor } from '../../../../broker/exchanges/model/clients.ts'
 import type { Binding } from '../../../../broker/exchanges/model/definitions.ts'
+import { QUORUM_DELIVERY_LIMIT } from '../../../../broker/exchanges/rules/effective-rules.ts'
 import { inertSettings } from '../../../../broker/exchanges/rules/inert-settings.ts'
 import type { PolicyTarget } from '../../../../broker/exchanges/rules/policy-list.ts'
 import { completed } from '../../../../broker/exchanges/rules/queue-arguments.ts'
@@ -64,8 +65,8 @@ export interface Section {
   readonly kind: string
   /** Whether it is outside of the definitions of one virtual host. */
   readonly isGlobal?: true
-  /** Whether `take` stores nothing, so that reports do not count its entries. */
-  readonly isIgnored?: true
+  /** Whether reports do not count its entries, because they are no items of the source. */
+  readonly isUncounted?: true
   /** Default: `definitions`. The sections of `users` are taken user by user. */
   readonly memoryKind?: MemoryKind
   /** What an entry adds to the memory budget. @throws MqError if it is wrong */
@@ -121,7 +122,7 @@ export const SECTIONS: readonly Section[] = [
   {
     name: 'global_parameters',
     kind: 'global parameter',
-    isIgnored: true,
+    isUncounted: true,
     isGlobal: true,
     take({ fields, ignored }) {
       const name = fields.text('name')
@@ -144,6 +145,12 @@ export const SECTIONS: readonly Section[] = [
         ? newPolicyBytes(entry, 'operatorPolicies', objectAt(entry.fields, 'value'))
         : 0,
   },
+  {
+    name: 'default_delivery_limits',
+    kind: 'default delivery limit',
+    isUncounted: true,
+    take: takeDefaultLimit,
+  },
   { name: 'exchanges', kind: 'exchange', take: takeExchange, newBytesOf: newExchangeBytes },
   { name: 'queues', kind: 'queue', take: takeQueue, newBytesOf: newQueueBytes },
   {
@@ -164,6 +171,24 @@ function takeHost({ broker, fields, group, warn }: Item): unknown {
     ...(Object.keys(limits).length > 0 && { limits }),
   }
   return broker.hostDirectory.put(name, () => settings, broker.hostDirectory.has(name) ? undefined : group)
+}
+
+/** A warning below its feature level, because a failure would end the start of an upgraded broker. */
+function takeDefaultLimit({ broker, fields, host, warn }: Item): unknown {
+  const value = fields.number('value')
+  if (value !== -1 && value !== QUORUM_DELIVERY_LIMIT)
+    throw new MqError(
+      'invalidParameter',
+      `its value must be -1 or ${QUORUM_DELIVERY_LIMIT}; use a policy for other limits`,
+    )
+  const lacksDeliveryLimit = value === -1
+  if (broker.queues.allowsNewRules)
+    return broker.hostDirectory.put(host().name, () => ({ lacksDeliveryLimit }))
+  if (lacksDeliveryLimit)
+    warn(
+      `quorum queues drop a message after ${QUORUM_DELIVERY_LIMIT} returns. Run ternmq cluster upgrade, and import again`,
+    )
+  return undefined
 }
 
 function takeUser({ accounts, fields, leftUsers, users, warn }: Item): void {
