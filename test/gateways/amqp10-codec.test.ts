@@ -92,6 +92,7 @@ function stored(bytes: Buffer): QueueMessage {
   return new IncomingMessage(DISPATCH.destination, {
     checked: (address) => address,
     note: () => undefined,
+    signs: () => true,
   }).read(new Reader(bytes), 0).message
 }
 

@@ -21,6 +21,17 @@ export interface JmsHead {
   readonly contentType?: string | undefined
   readonly contentEncoding?: string | undefined
   readonly properties: TypedMap
+  /** Only if the broker has checked it against the login of the sender. */
+  readonly userId?: string | undefined
+  readonly plain?: PlainHead | undefined
+}
+
+/** What the protocols other than those of JMS see instead, if the sender has followed RabbitMQ's rules. */
+export interface PlainHead {
+  readonly messageId: string | undefined
+  readonly priority: number | undefined
+  /** Beside the properties, which win. */
+  readonly headers: readonly [string, Typed][]
 }
 
 /** Without compression. `text` is UTF-8, and `object` a serialized Java object, which nothing here reads. */

@@ -38,6 +38,20 @@ export function withDeath(
   return [first.join(' '), ...lines.filter((line) => line !== same).map(([text]) => text)].join('\n')
 }
 
+/** The headers that RabbitMQ sets beside `x-death`. */
+export function summaryOf(
+  { queue, reason }: Death,
+  { exchange }: QueueMessage,
+  isFirst: boolean,
+): Record<string, string> {
+  const named = (which: 'first' | 'last') => ({
+    [`x-${which}-death-exchange`]: exchange,
+    [`x-${which}-death-queue`]: queue,
+    [`x-${which}-death-reason`]: reason,
+  })
+  return { ...(isFirst && named('first')), ...named('last') }
+}
+
 function linesOf(property: Typed | undefined): RegExpExecArray[] {
   const lines = typeof property === 'string' ? property.split('\n') : []
   return lines.map((line) => LINE.exec(line)).filter((line) => line !== null)

@@ -9,9 +9,9 @@ import type { Death, HeaderValue, MessageFormat, MessageProperties } from '../mo
 import type { Table, Value } from '../model/table.ts'
 import { TEN_YEARS_MS } from '../rules/settings.ts'
 import { isShort } from './host-head.ts'
-import { DEATHS, deathsOf, withDeath } from './jms-deaths.ts'
+import { DEATHS, deathsOf, summaryOf, withDeath } from './jms-deaths.ts'
 
-const TEXTS = ['contentType', 'contentEncoding', 'correlationId', 'messageId', 'type'] as const
+const TEXTS = ['contentType', 'contentEncoding', 'correlationId', 'messageId', 'type', 'userId'] as const
 
 /** The heads of a `JmsFormat`, for routing and dead letters. */
 export class JmsHeads implements MessageFormat {
@@ -44,14 +44,21 @@ export class JmsHeads implements MessageFormat {
   }
 
   headAfter(death: Death, message: QueueMessage): Buffer {
-    const earlier = this.#format.headOf(message).properties.get(DEATHS)
-    return this.#format.headWith(message, new Map([[DEATHS, withDeath(earlier, death, message)]]))
+    const { plain, properties } = this.#format.headOf(message)
+    const earlier = properties.get(DEATHS)
+    const added = {
+      [DEATHS]: withDeath(earlier, death, message),
+      ...(plain && summaryOf(death, message, deathsOf(earlier).length === 0)),
+    }
+    return this.#format.headWith(message, new Map(Object.entries(added)))
   }
 }
 
 /** Those that the default format can hold, without the headers. */
-export function basicPropertiesOf(head: JmsHead, { ttlMs }: QueueMessage): MessageProperties {
-  const properties: MessageProperties = { deliveryMode: head.isPersistent ? 2 : 1, priority: head.priority }
+export function basicPropertiesOf(given: JmsHead, { ttlMs }: QueueMessage): MessageProperties {
+  const head = given.plain ? { ...given, ...given.plain } : given
+  const properties: MessageProperties = { deliveryMode: head.isPersistent ? 2 : 1 }
+  if (head.priority !== undefined) properties.priority = head.priority
   for (const name of TEXTS) {
     const text = head[name]
     if (isShort(text)) properties[name] = text
@@ -64,10 +71,16 @@ export function basicPropertiesOf(head: JmsHead, { ttlMs }: QueueMessage): Messa
   return properties
 }
 
-/** The group and the properties. */
-export function* typedHeadersOf({ groupId, groupSequence, properties }: JmsHead): Iterable<[string, Typed]> {
+/** The group, the annotations and the properties. */
+export function* typedHeadersOf({
+  groupId,
+  groupSequence,
+  plain,
+  properties,
+}: JmsHead): Iterable<[string, Typed]> {
   if (groupId !== undefined) yield [GROUP_HEADER, groupId]
   if (groupSequence) yield [SEQUENCE_HEADER, new Sized('int', groupSequence)]
+  if (plain) yield* plain.headers
   yield* properties
 }
 

@@ -1,3 +1,4 @@
+import { summaryOf } from '../../../broker/exchanges/formats/jms-deaths.ts'
 import { unmet } from '../../../broker/exchanges/model/host-error.ts'
 import type {
   Death,
@@ -51,7 +52,8 @@ export class AmqpFormat implements MessageFormat {
     message.setHead(changedHead(message, { headers }))
   }
 
-  headAfter({ queue, reason, timeMs }: Death, message: QueueMessage): Buffer {
+  headAfter(cause: Death, message: QueueMessage): Buffer {
+    const { queue, reason, timeMs } = cause
     const { exchange, key, moreKeys } = message
     const { expiration, headers = NO_FIELDS } = this.propertiesOf(message)
     const listed = byteAt(message.head, message.headAt + 1) & HAS_DIED ? headers['x-death'] : undefined
@@ -66,17 +68,11 @@ export class AmqpFormat implements MessageFormat {
           ...{ count: 1, reason, queue, time: new Timestamp(Math.floor(timeMs / 1000)), exchange },
           'routing-keys': [key, ...copies],
         }
-    const summary = (which: 'first' | 'last'): Table => ({
-      [`x-${which}-death-exchange`]: exchange,
-      [`x-${which}-death-queue`]: queue,
-      [`x-${which}-death-reason`]: reason,
-    })
     const head = changedHead(message, {
       expiration: undefined,
       headers: {
         'x-death': [death, ...deaths.filter((each) => each !== same)],
-        ...(deaths.length === 0 && summary('first')),
-        ...summary('last'),
+        ...summaryOf(cause, message, deaths.length === 0),
       },
     })
     continueDeaths(head)

@@ -39,6 +39,7 @@ export class JmsView implements JmsFormat {
       correlationId: basic.correlationId,
       replyTo: basic.replyTo ? replyDestinationOf(basic.replyTo) : undefined,
       type: basic.type,
+      userId: basic.userId,
       contentType: basic.contentType,
       contentEncoding: basic.contentEncoding,
       properties,

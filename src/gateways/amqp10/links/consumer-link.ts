@@ -35,7 +35,12 @@ export class ConsumerLink extends Link implements Sink {
     const isRabbitAddress = this.#isRabbitAddress
     const rest =
       message.format === AMQP10_FORMAT
-        ? writeOwn(writer, { message, isRabbitAddress }, dispatch, nowMs)
+        ? writeOwn(
+            writer,
+            { message, isRabbitAddress, trustsUserId: this.checksUserId(isRabbitAddress) },
+            dispatch,
+            nowMs,
+          )
         : writeConverted(
             writer,
             { message, isRabbitAddress, format: hosts.formats.jms(message.format) },

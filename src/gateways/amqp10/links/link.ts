@@ -130,6 +130,11 @@ export abstract class Link {
     )
   }
 
+  /** Without users, a plain name has the rules of ActiveMQ, where a `user-id` is any text. */
+  protected checksUserId(isRabbitAddress: boolean): boolean {
+    return isRabbitAddress || !this.client.parts.accounts.isOpen
+  }
+
   /** Creates the destination of a dynamic terminus. @returns undefined without an address */
   protected resolve(terminus: Terminus): Address | undefined {
     const { address, capabilities, isDynamic } = terminus

@@ -1,9 +1,9 @@
-import { titleOf } from '../../../broker/exchanges/model/host-error.ts'
+import { HostError, titleOf } from '../../../broker/exchanges/model/host-error.ts'
 import type { Address } from '../../../protocol/jms/address.ts'
 import { exchangeOf, keyOf } from '../../../protocol/jms/destination.ts'
 import { lacksQueue } from '../../jms/client/sender.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
-import { UNROUTED } from '../../jms/model/refusal.ts'
+import { Refusal, UNROUTED } from '../../jms/model/refusal.ts'
 import type { Reader } from '../codec/reader.ts'
 import type { Writer } from '../codec/writer.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
@@ -20,6 +20,19 @@ export class ProducerLink extends IncomingLink {
 
   note(request: string): void {
     this.channel.container.note(request)
+  }
+
+  signs(userId: string, isRabbitAddress: boolean): boolean {
+    if (!this.checksUserId(isRabbitAddress)) {
+      this.note('check of user-id on a broker without users')
+      return false
+    }
+    try {
+      this.client.permit.toSignAs(userId)
+    } catch (error) {
+      throw error instanceof HostError ? new Refusal('security', error.message) : error
+    }
+    return true
   }
 
   protected prepare(): undefined {

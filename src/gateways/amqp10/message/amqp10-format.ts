@@ -1,7 +1,12 @@
 import { MqError } from '../../../base/errors.ts'
 import type { JmsFormat } from '../../../broker/exchanges/model/jms-format.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import { DEFAULT_PRIORITY, type JmsBody, type JmsHead } from '../../../protocol/jms/content.ts'
+import {
+  DEFAULT_PRIORITY,
+  type JmsBody,
+  type JmsHead,
+  type PlainHead,
+} from '../../../protocol/jms/content.ts'
 import type { Typed, TypedMap } from '../../../protocol/jms/typed.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, Reader } from '../codec/reader.ts'
@@ -9,8 +14,18 @@ import { isText, T } from '../codec/type-codes.ts'
 import { checkValue, readEntries, readValue, writeEntries } from '../codec/values.ts'
 import { Writer } from '../codec/writer.ts'
 import { destinationOf } from './addresses.ts'
-import { readId } from './ids.ts'
-import { AMQP10_FORMAT, BODY_KIND, BODY_KINDS, JAVA_OBJECT, REPLY_KIND, Sections } from './sections.ts'
+import { readId, readUserId } from './ids.ts'
+import {
+  AMQP10_FORMAT,
+  BODY_KIND,
+  BODY_KINDS,
+  HEADER_ANNOTATION,
+  JAVA_OBJECT,
+  RABBIT_RULES,
+  REPLY_KIND,
+  Sections,
+  SIGNED,
+} from './sections.ts'
 
 /** A value of one byte can take many as an object. A body with more values counts as bytes. */
 const VALUES_MAX = 250_000
@@ -22,12 +37,15 @@ export const amqp10Format: JmsFormat = {
 
   headOf(message: QueueMessage): JmsHead {
     const sections = Sections.of(message)
-    const { application, header, properties } = sections
+    const { application, header, properties, stamp } = sections
     const messageId = readId(properties, 'message')
-    const type = properties.skip(2).text()
+    const userId = readUserId(properties)
+    const type = properties.skip().text()
     const replyTo = properties.text()
     return {
       messageId,
+      userId: stamp & SIGNED ? userId : undefined,
+      plain: stamp & RABBIT_RULES ? readPlain(Sections.of(message)) : undefined,
       type,
       isPersistent: header.flag(),
       priority: readPriority(header),
@@ -72,6 +90,16 @@ export function headWithout(message: QueueMessage, names: Pick<ReadonlySet<strin
     if (!names.has(String(readValue(new Reader(key))))) writer.encoded(key).encoded(value)
   }
   return writer
+}
+
+function readPlain({ annotations, header, properties }: Sections): PlainHead {
+  const priority = header.skip().integer()
+  return {
+    // unlike a message id, a correlation id needs no prefix in JMS
+    messageId: readId(properties, 'correlation'),
+    priority: priority < 0 ? undefined : Math.min(priority, 255),
+    headers: [...readEntries(annotations)].filter(([name]) => HEADER_ANNOTATION.test(name)),
+  }
 }
 
 function readPriority(header: Reader): number {

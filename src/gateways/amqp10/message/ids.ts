@@ -17,6 +17,11 @@ export function readId(reader: Reader, field: 'message' | 'correlation'): string
   return field === 'correlation' || id.startsWith('ID:') ? id : `ID:AMQP_NO_PREFIX:${id}`
 }
 
+/** An empty one names no user. */
+export function readUserId(reader: Reader): string | undefined {
+  return String(readValue(reader) ?? '') || undefined
+}
+
 export function writeId(writer: Writer, id: string | undefined): Writer {
   const [, type, rest = ''] = TYPED_ID.exec(id ?? '') ?? []
   if (type === 'STRING' || type === 'NO_PREFIX') return writer.text(rest)

@@ -10,9 +10,19 @@ import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, type Reader, undecodable } from '../codec/reader.ts'
 import { isText, T } from '../codec/type-codes.ts'
 import { checkValue, readValue } from '../codec/values.ts'
+import { Writer } from '../codec/writer.ts'
 import { destinationOf } from './addresses.ts'
 import { headWithout } from './amqp10-format.ts'
-import { AMQP10_FORMAT, BODY_KIND, DESTINATION_KIND, REPLY_KIND, Sections } from './sections.ts'
+import { readUserId } from './ids.ts'
+import {
+  AMQP10_FORMAT,
+  BODY_KIND,
+  DESTINATION_KIND,
+  RABBIT_RULES,
+  REPLY_KIND,
+  Sections,
+  SIGNED,
+} from './sections.ts'
 
 export const HEAD_BYTES_MAX = 128 * 1024
 const ADDRESS_LENGTH_MAX = 2048
@@ -22,7 +32,12 @@ const [REPEAT, CRON] = ['x-opt-delivery-repeat', 'x-opt-delivery-cron']
 /** About 100 years. Sums of times must remain safe integers. */
 const SPAN_MS_MAX = 3e12
 
+/** Has the head of the last message with a stamp. */
+const STAMPED = new Writer()
+
 interface Owner {
+  /** @returns false if it was not checked. @throws Refusal */
+  signs(userId: string, isRabbitAddress: boolean): boolean
   /** @throws Refusal */
   checked(address: Address): Address
   /** Gets what has no effect. */
@@ -40,6 +55,7 @@ export class IncomingMessage implements Sending {
   readonly #owner: Owner
   #to: string | undefined
   #kindCode = -1
+  #hasHeaderDelay = false
 
   /** @param target undefined if each message names its destination */
   constructor(target: Address | undefined, owner: Owner) {
@@ -65,18 +81,19 @@ export class IncomingMessage implements Sending {
     message.setHead(buffer, at, bodyAt)
     message.setBody(buffer, bodyAt, end)
     this.isPersistent = header.flag()
-    message.priority = Math.min(Math.max(header.integer(DEFAULT_PRIORITY), 0), 255)
+    message.lacksPriority = header.peek() === T.null
+    message.priority = Math.min(Math.max(header.integer(0), 0), 255)
     const kindCode = this.#readAnnotations(sections, nowMs)
     if (sections.deliveryAnnotations.hasMore) this.#owner.note('delivery annotations')
-    if (properties.skip().peek() !== T.null) this.#owner.note('property user-id')
-    if (this.#isRelay) this.#address(properties.skip().text(this.#to), kindCode)
-    else properties.skip().passText()
-    if (!this.destinations[0]?.isRabbitAddress) this.#applyJmsLimits()
+    const userId = readUserId(properties.skip())
+    if (this.#isRelay) this.#address(properties.text(this.#to), kindCode)
+    else properties.passText()
+    const isRabbitAddress = this.#applyRules(sections, userId)
     const ttlMs = header.integer(0)
     const expiresMs = readExpiry(properties)
     // the time to live does not depend on the clock of the client
     if (ttlMs > 0) message.ttlMs = spanOf(ttlMs)
-    else message.ttlMs = expiresMs > 0 ? spanOf(expiresMs - nowMs) : -1
+    else message.ttlMs = expiresMs > 0 && !isRabbitAddress ? spanOf(expiresMs - nowMs) : -1
     const delayMs = sections.application.hasMore ? delayOf(sections) : undefined
     if (delayMs === undefined) return this
     message.setHead(headWithout(message, new Set([DELAY_PROPERTY])).end().bytes)
@@ -96,6 +113,7 @@ export class IncomingMessage implements Sending {
     let delayMs = 0
     let kindCode = -1
     this.message.moreKeys = NO_KEYS
+    this.#hasHeaderDelay = false
     while (annotations.hasMore) {
       const at = annotations.pass(annotations.plainCode())
       if (annotations.hasPassed(at, DESTINATION_KIND)) kindCode = annotations.integer()
@@ -111,7 +129,7 @@ export class IncomingMessage implements Sending {
 
   /** @param at where the key begins that the reader has passed */
   #readRare(annotations: Reader, at: number): void {
-    if (annotations.hasPassed(at, 'x-delay')) this.#owner.note('annotation x-delay')
+    if (annotations.hasPassed(at, 'x-delay')) this.#hasHeaderDelay = true
     if (annotations.hasPassed(at, 'x-cc')) this.message.moreKeys = readKeys(annotations)
     else if (!annotations.hasPassed(at, REPEAT) && !annotations.hasPassed(at, CRON)) annotations.skip()
     else if (isText(annotations.peek()) ? annotations.text() : annotations.integer(0))
@@ -121,11 +139,25 @@ export class IncomingMessage implements Sending {
       )
   }
 
+  /** Stamps the message with what later conversions need to know. @returns whether RabbitMQ's rules apply */
+  #applyRules(sections: Sections, userId: string | undefined): boolean {
+    const { message } = this
+    const isRabbitAddress = this.destinations[0]?.isRabbitAddress === true
+    if (!isRabbitAddress) this.#applyJmsLimits()
+    const isSigned = userId !== undefined && this.#owner.signs(userId, isRabbitAddress)
+    const stamp = (isRabbitAddress ? RABBIT_RULES : 0) | (isSigned ? SIGNED : 0)
+    if (stamp !== 0)
+      message.setHead(sections.writeStamped(STAMPED.reset(), message, stamp).buffer, 0, STAMPED.at)
+    return isRabbitAddress
+  }
+
   #applyJmsLimits(): void {
     const { message } = this
+    if (this.#hasHeaderDelay) this.#owner.note('annotation x-delay')
     if (message.moreKeys.length > 0) this.#owner.note("annotation x-cc without an address in RabbitMQ's form")
     message.moreKeys = NO_KEYS
-    message.priority = Math.min(message.priority, 9)
+    message.priority = message.lacksPriority ? DEFAULT_PRIORITY : Math.min(message.priority, 9)
+    message.lacksPriority = false
   }
 
   #address(to: string | undefined, kindCode: number): void {

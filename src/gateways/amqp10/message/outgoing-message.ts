@@ -3,6 +3,7 @@ import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts
 import { isAscii } from '../../../protocol/bytes/repeated-text.ts'
 import { SCHEMES } from '../../../protocol/jms/address.ts'
 import { DEFAULT_PRIORITY, encodingOf, type JmsBody, type JmsHead } from '../../../protocol/jms/content.ts'
+import type { Typed, TypedMap } from '../../../protocol/jms/typed.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
 import type { Dispatch } from '../../jms/model/requests.ts'
 import { D } from '../codec/descriptors.ts'
@@ -12,7 +13,17 @@ import { readValue, writeEntries, writeValue } from '../codec/values.ts'
 import type { Writer } from '../codec/writer.ts'
 import { addressOf, destinationOf, kindCodeOf, strictAddressOf } from './addresses.ts'
 import { writeId } from './ids.ts'
-import { BODY_KIND, BODY_KINDS, DESTINATION_KIND, JAVA_OBJECT, REPLY_KIND, Sections } from './sections.ts'
+import {
+  BODY_KIND,
+  BODY_KINDS,
+  DESTINATION_KIND,
+  HEADER_ANNOTATION,
+  JAVA_OBJECT,
+  RABBIT_RULES,
+  REPLY_KIND,
+  Sections,
+  SIGNED,
+} from './sections.ts'
 
 const TTL_MS_MAX = 0xffff_ffff
 
@@ -22,14 +33,16 @@ interface Outgoing {
   readonly message: QueueMessage
   /** Whether the consumer has an address in RabbitMQ's form, and gets RabbitMQ's annotations and conversions. */
   readonly isRabbitAddress?: boolean
+  /** Whether the consumer can rely on a `user-id`. */
+  readonly trustsUserId?: boolean
 }
 
 /** Writes the beginning of a message that was sent with AMQP 1.0. @returns the rest, which is not copied */
 export function writeOwn(writer: Writer, outgoing: Outgoing, dispatch: Dispatch, nowMs: number): Reader {
-  const { isRabbitAddress, message } = outgoing
+  const { isRabbitAddress, message, trustsUserId } = outgoing
   const { body, bodyAt, bodyEnd, head, headEnd } = message
   const sections = Sections.of(message)
-  const { forwardedAt, header, properties, propertiesAt } = sections
+  const { forwardedAt, header, properties, propertiesAt, stamp } = sections
   writeHeader(
     writer.list(D.header).flag(header.flag()),
     header.integer(DEFAULT_PRIORITY),
@@ -37,12 +50,15 @@ export function writeOwn(writer: Writer, outgoing: Outgoing, dispatch: Dispatch,
     nowMs,
     isRabbitAddress,
   )
+  const hidesUser = properties.skip().peek() !== T.null && trustsUserId === true && !(stamp & SIGNED)
   const isMoved = namesOther(sections, dispatch)
-  const isExpiryVoid = properties.skip(5).integer(0) > 0 && dispatch.expiresMs === 0
+  const keepsExpiry = isRabbitAddress === true && (stamp & RABBIT_RULES) !== 0
+  const isExpiryVoid = properties.skip(5).integer(0) > 0 && dispatch.expiresMs === 0 && !keepsExpiry
+  const isChanged = isMoved || isExpiryVoid || hidesUser
   if (isRabbitAddress || isMoved) writeAnnotations(writer, outgoing, isMoved ? dispatch : undefined)
-  else if (!isExpiryVoid && head === body && headEnd === bodyAt) return new Reader(body, forwardedAt, bodyEnd)
+  else if (!isChanged && head === body && headEnd === bodyAt) return new Reader(body, forwardedAt, bodyEnd)
   else writer.raw(head, forwardedAt, propertiesAt)
-  if (isMoved || isExpiryVoid) writeChanged(writer, message, dispatch, isMoved)
+  if (isChanged) writeChanged(writer, message, dispatch, { hidesUser, isMoved, isExpiryVoid })
   else writer.raw(head, propertiesAt, headEnd)
   return new Reader(body, bodyAt, bodyEnd)
 }
@@ -59,11 +75,21 @@ export function writeConverted(
   writer.map(D.messageAnnotations).symbol(BODY_KIND).int8(T.byte, BODY_KINDS.indexOf(body.kind))
   writer.symbol(DESTINATION_KIND).int8(T.byte, kindCodeOf(dispatch.destination))
   if (head.replyTo) writer.symbol(REPLY_KIND).int8(T.byte, kindCodeOf(head.replyTo))
+  const application = isRabbitAddress ? writeHeaders(writer, head.properties) : head.properties
   if (isRabbitAddress) writeRoute(writer, message)
   writeId(writer.end().list(D.properties), head.messageId ?? fallbackIdOf(message))
   writeProperties(writer, { head, body }, dispatch, isRabbitAddress ? strictAddressOf : addressOf)
-  if (head.properties.size > 0) writeEntries(writer.map(D.applicationProperties), head.properties).end()
+  if (application.size > 0) writeEntries(writer.map(D.applicationProperties), application).end()
   return writeBody(writer, isRabbitAddress && body.kind === 'text' ? { ...body, kind: 'bytes' } : body)
+}
+
+/** Writes the headers that are annotations. @returns the others */
+function writeHeaders(writer: Writer, headers: TypedMap): TypedMap {
+  const others = new Map<string, Typed>()
+  for (const [name, value] of headers)
+    if (HEADER_ANNOTATION.test(name)) writeValue(writer.symbol(name), value)
+    else others.set(name, value)
+  return others
 }
 
 function writeRoute(writer: Writer, { exchange, key }: QueueMessage): void {
@@ -86,11 +112,11 @@ function writeHeader(
     .end()
 }
 
-/** Reads the properties up to `to`. Only for a JMS sender, that is the destination. Others may use it as they like. */
+/** Reads the properties `user-id` and `to`. Only for a JMS sender, that is the destination. Others may use it as they like. */
 function namesOther(sections: Sections, { destination }: Dispatch): boolean {
   const kindCode = sections.annotation(DESTINATION_KIND)
   const { properties } = sections
-  const at = properties.skip(2).passText()
+  const at = properties.skip().passText()
   if (kindCode < 0 || at < 0) return false
   const scheme = SCHEMES[kindCode] ?? ''
   const nameAt = isAscii(properties.buffer, at, scheme) ? at + scheme.length : at
@@ -123,14 +149,15 @@ function writeChanged(
   writer: Writer,
   message: QueueMessage,
   { destination, expiresMs }: Dispatch,
-  isMoved: boolean,
+  { hidesUser, isExpiryVoid, isMoved }: Record<'hidesUser' | 'isExpiryVoid' | 'isMoved', boolean>,
 ): void {
   const { applicationAt, properties } = Sections.of(message)
   writer.list(D.properties)
   for (let field = 0; properties.hasMore; field++) {
     const value = properties.encoded()
-    if (field === 2 && isMoved) writer.text(addressOf(destination))
-    else if (field === 8) writer.int64(T.timestamp, expiresMs || undefined)
+    if (field === 1 && hidesUser) writer.null()
+    else if (field === 2 && isMoved) writer.text(addressOf(destination))
+    else if (field === 8 && (isMoved || isExpiryVoid)) writer.int64(T.timestamp, expiresMs || undefined)
     else writer.encoded(value)
   }
   writer.end().raw(message.head, applicationAt, message.headEnd)
@@ -144,7 +171,9 @@ function writeProperties(
   format: typeof addressOf,
 ): void {
   const contentType = body.kind === 'object' ? JAVA_OBJECT : head.contentType
-  writer.null().text(format(destination))
+  if (head.userId) writer.binary(Buffer.from(head.userId))
+  else writer.null()
+  writer.text(format(destination))
   writer.text(head.type).text(head.replyTo && format(head.replyTo))
   writeId(writer, head.correlationId)
     .symbol(asSymbol(contentType))

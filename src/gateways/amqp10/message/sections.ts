@@ -1,11 +1,14 @@
 // A stored head has the sections before the body, as the sender has encoded them. The body has the others.
+// A stamp can replace the delivery annotations, which no consumer gets. It is a map with a key and no value. Every release
+// refuses that from a client and skips it in a stored head, so a stamp is always the broker's.
 
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Typed } from '../../../protocol/jms/typed.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, Reader, undecodable } from '../codec/reader.ts'
-import { isText } from '../codec/type-codes.ts'
+import { isText, T } from '../codec/type-codes.ts'
 import { readValue } from '../codec/values.ts'
+import type { Writer } from '../codec/writer.ts'
 
 export const AMQP10_FORMAT = 4
 
@@ -16,6 +19,13 @@ export const BODY_KIND = 'x-opt-jms-msg-type'
 export const BODY_KINDS = ['none', 'object', 'map', 'bytes', 'stream', 'text'] as const
 export const JAVA_OBJECT = 'application/x-java-serialized-object'
 
+/** The bits of a stamp: the message was sent to an address in RabbitMQ's form; its `user-id` is checked. */
+export const RABBIT_RULES = 1
+export const SIGNED = 2
+
+/** The annotations that are headers in AMQP 0-9-1. The broker writes or interprets the others. */
+export const HEADER_ANNOTATION = /^x-(?!opt-jms-|(?:exchange|routing-key|cc|death)$)[ -~]*$/
+
 /** The items of the sections before the body. Each can be read once. */
 export class Sections {
   header = NO_ITEMS
@@ -23,6 +33,7 @@ export class Sections {
   annotations = NO_ITEMS
   properties = NO_ITEMS
   application = NO_ITEMS
+  stamp = 0
   /** Where the sections begin that a consumer gets: those after the header and the delivery annotations. */
   forwardedAt: number
   /** Where the properties and the application properties are, or would be. */
@@ -43,6 +54,8 @@ export class Sections {
       last = section
       this.#read(section, reader)
     }
+    const { count, end: stampEnd } = this.deliveryAnnotations
+    if (count === 1) this.stamp = buffer[stampEnd - 1] ?? 0
   }
 
   static of({ head, headAt, headEnd }: QueueMessage): Sections {
@@ -57,6 +70,12 @@ export class Sections {
   /** Returns an application property, or null. */
   get(name: string): Typed {
     return readValue(find(this.application, name))
+  }
+
+  /** Copies the head that these sections are from. */
+  writeStamped(writer: Writer, { head, headAt, headEnd }: QueueMessage, stamp: number): Writer {
+    writer.raw(head, headAt, Math.max(this.header.end, headAt))
+    return writer.map(D.deliveryAnnotations).int8(T.ubyte, stamp).end().raw(head, this.forwardedAt, headEnd)
   }
 
   #read(section: number, reader: Reader): void {

@@ -4,16 +4,37 @@ import static interop.Checks.*;
 
 import com.rabbitmq.client.amqp.AmqpException.AmqpSecurityException;
 import com.rabbitmq.client.amqp.Connection;
+import com.rabbitmq.client.amqp.Publisher;
+import com.rabbitmq.client.amqp.Resource;
 import com.rabbitmq.client.amqp.impl.AmqpEnvironmentBuilder;
 
 import java.util.List;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.Consumer;
 
 /** The user `limited` has permissions only for names that begin with `own`. */
 public final class PermissionChecks {
     public static void main(String[] names) {
         check("permissions", PermissionChecks::permissions);
+        check("user-id", PermissionChecks::userId);
         run(names);
+    }
+
+    private static void userId(String name) throws Exception {
+        var admin = new AmqpEnvironmentBuilder().build().connectionBuilder().uri(URL);
+        var management = admin.build().management();
+        management.queue(name).declare();
+        var own = URL.replaceFirst(".*//([^:]*):.*", "$1");
+        for (var user : List.of("limited", own)) {
+            // RabbitMQ ends the session, and TernMQ rejects the message
+            var results = new LinkedBlockingQueue<Boolean>();
+            var publisher = admin.build().publisherBuilder().queue(name).listeners(context -> {
+                if (context.currentState() == Resource.State.CLOSED) results.add(false);
+            }).build();
+            publisher.publish(publisher.message(new byte[1]).userId(user.getBytes()), context -> results.add(context.status() == Publisher.Status.ACCEPTED));
+            equal(next(results), user.equals(own));
+        }
+        equal(management.queueInfo(name).messageCount(), 1L);
     }
 
     private static void permissions(String name) throws Exception {

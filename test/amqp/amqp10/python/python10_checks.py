@@ -1,3 +1,5 @@
+import time
+
 import pika
 from checks import URL, becomes, check, equal, raised, run_checks
 from rabbitmq_amqp_python_client import (
@@ -14,6 +16,7 @@ from rabbitmq_amqp_python_client import (
     QuorumQueueSpecification,
     ValidationCodeException,
 )
+from rabbitmq_amqp_python_client.qpid.proton import symbol
 from rabbitmq_amqp_python_client.qpid.proton.utils import LinkDetached, SendException
 
 queue_address = AddressHelper.queue_address
@@ -141,6 +144,77 @@ def reply_to_pika(name):
     equal(request.annotations['x-routing-key'], name)
     equal(outcome(connection.publisher(request.reply_to), 'pong'), 'ACCEPTED')
     becomes(lambda: channel.connection.process_data_events() or replies, [b'pong'])
+
+
+def pika_channel():
+    channel = pika.BlockingConnection(pika.URLParameters(URL)).channel()
+    channel.confirm_delivery()
+    return channel
+
+
+def taken(channel, queue):
+    becomes(lambda: channel.queue_declare(queue, passive=True).method.message_count > 0, True)
+    return channel.basic_get(queue, auto_ack=True)[1:]
+
+
+@check
+def user_ids(name):
+    (connection, _), channel, user = connect(), pika_channel(), pika.URLParameters(URL).credentials.username
+    channel.queue_declare(name, durable=True)
+    outcome(connection.publisher(queue_address(name)), 'to pika', user_id=user.encode())
+    equal(taken(channel, name)[0].user_id, user)
+    channel.basic_publish('', name, 'from pika', pika.BasicProperties(user_id=user))
+    equal(First(connection, queue_address(name)).take().user_id, user.encode())
+
+
+@check
+def absolute_expiry(name):
+    connection, management = connect()
+    management.declare_queue(ClassicQueueSpecification(name=name))
+    outcome(connection.publisher(queue_address(name)), 'kept', expiry_time=1000)
+    time.sleep(0.1)
+    equal(management.queue_info(name).message_count, 1)
+    equal(First(connection, queue_address(name)).take().expiry_time, 1000)
+
+
+@check
+def annotations_as_headers(name):
+    (connection, _), channel = connect(), pika_channel()
+    channel.queue_declare(name, durable=True)
+    channel.queue_bind(name, 'amq.headers', '', {'x-match': 'all-with-x', 'x-tenant': name})
+    publisher = connection.publisher(AddressHelper.exchange_address('amq.headers'))
+    equal(outcome(publisher, 'other', annotations={symbol('x-tenant'): 'other'}), 'RELEASED')
+    equal(outcome(publisher, 'own', annotations={symbol('x-tenant'): name}, application_properties={'a': 1}), 'ACCEPTED')
+    equal(taken(channel, name)[0].headers, {'x-tenant': name, 'a': 1})
+    channel.basic_publish('', name, 'back', pika.BasicProperties(headers={'x-tenant': name, 'a': 1}))
+    got = First(connection, queue_address(name)).take()
+    equal((got.annotations['x-tenant'], got.application_properties), (name, {'a': 1}))
+
+
+@check
+def ids_and_priorities(name):
+    (connection, _), channel = connect(), pika_channel()
+    channel.queue_declare(name, durable=True, arguments={'x-max-priority': 20})
+    publisher = connection.publisher(queue_address(name))
+    outcome(publisher, 'none', id='id1', correlation_id='c1')
+    channel.basic_publish('', name, 'low', pika.BasicProperties(priority=1))
+    outcome(publisher, 'high', priority=15)
+    got = [taken(channel, name) for _ in range(3)]
+    equal([(body, each.priority) for each, body in got], [(b'high', 15), (b'low', 1), (b'none', None)])
+    equal((got[2][0].message_id, got[2][0].correlation_id), ('id1', 'c1'))
+
+
+@check
+def first_and_last_death(name):
+    (connection, _), channel = connect(), pika_channel()
+    second, dead = f'{name}-second', f'{name}-dead'
+    channel.queue_declare(dead, durable=True)
+    for queue, target, limit in ((second, dead, 'x-max-length'), (name, second, 'x-message-ttl')):
+        channel.queue_declare(queue, durable=True, arguments={'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': target, limit: 0})
+    outcome(connection.publisher(queue_address(name)), 'x')
+    headers = taken(channel, dead)[0].headers
+    summary = [headers[f'x-{which}-death-{field}'] for which in ('first', 'last') for field in ('exchange', 'queue', 'reason')]
+    equal(summary, ['', name, 'expired', '', second, 'maxlen'])
 
 
 run_checks()
