@@ -24,7 +24,7 @@ async function run(t: TestContext): Promise<void> {
   const setTtl = (status: number, ttlMs: number): Promise<unknown> =>
     api.expect(status, 'guest PUT policies/%2F/p', { pattern: 'timed', definition: { 'message-ttl': ttlMs } })
   await setTtl(201, 3_600_000)
-  // it begins to match with the upgrade
+  // it would begin to match with the upgrade
   const definition = { 'jms-delivery-limit': 5, 'message-ttl': 1 }
   await api.expect(201, 'guest PUT policies/%2F/keys', { pattern: 'quorum', definition })
   await withChannel(url, async (channel) => {
@@ -40,6 +40,11 @@ async function run(t: TestContext): Promise<void> {
     assert.equal(message && String(message.content), '9')
   })
   const cli = new TestCli(broker)
+  assert.match((await cli.run('cluster', 'upgrade', '--yes')).out, /would begin to apply to queue 'quorum'/)
+  await api.expect(204, 'guest PUT policies/%2F/keys', {
+    pattern: 'quorum',
+    definition: { 'jms-delivery-limit': 5 },
+  })
   const { out } = await cli.run('cluster', 'upgrade', '--dry-run')
   assert.deepEqual(out.match(/queue '\w+'/g), ["queue 'jms'", "queue 'quorum'", "queue 'timed'"])
   await cli.json('cluster', 'upgrade', '--yes')

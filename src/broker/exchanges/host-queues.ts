@@ -48,6 +48,13 @@ export class HostQueues {
     return this.#engine.countOf(this.#state.name)
   }
 
+  /** The type of the queues that JMS and STOMP create. They cannot read streams, and 0.12.0 has their rules only for classic queues. */
+  get jmsType(): QueueType {
+    return this.#engine.allowsNewRules && this.#state.settings.defaultQueueType === 'quorum'
+      ? 'quorum'
+      : 'classic'
+  }
+
   all(): Iterable<Queue> {
     return this.#engine.queuesOf(this.#state.name)
   }

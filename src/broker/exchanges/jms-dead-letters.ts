@@ -22,7 +22,7 @@ export function deadLetterQueueFor(
   message: QueueMessage,
   reason: DeathReason,
 ): Queue | undefined {
-  const { engine, formats } = host.state.parts
+  const { formats } = host.state.parts
   const { deadLetterQueue: rule, dropsExpired, isForAllDeaths } = host.queues.rulesOf(queue).jms
   if (rule === undefined || reason === 'overflow') return undefined
   if (reason === 'expired' && !isForAllDeaths && message.format === DEFAULT_FORMAT) return undefined
@@ -33,8 +33,11 @@ export function deadLetterQueueFor(
     return undefined
   const name = deadLetterQueueOf(queue.name, rule)
   if (name === queue.name) return undefined
-  const type = engine.allowsNewRules && host.settings.defaultQueueType === 'quorum' ? 'quorum' : 'classic'
-  const table = { [JMS_ARGUMENT]: 'queue', 'x-queue-type': type, [DEAD_LETTER_QUEUE_ARGUMENT]: name }
+  const table = {
+    [JMS_ARGUMENT]: 'queue',
+    'x-queue-type': host.queues.jmsType,
+    [DEAD_LETTER_QUEUE_ARGUMENT]: name,
+  }
   const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
   return host.queues.find(name) ?? host.queues.provide({ name, ...flags, arguments: table })
 }

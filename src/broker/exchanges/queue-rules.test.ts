@@ -45,12 +45,12 @@ class Scene extends TestHosts {
 
   /** A consumer as JMS and STOMP have them. */
   failing(queue: Queue, fail: (delivery: Delivery) => void, returnsMax = 9): Promise<TestReceiver> {
-    return this.join(queue, { defaults: { returnsMax }, deliver: (_, delivery) => fail(delivery) })
+    return this.join(queue, { jmsDefaults: { returnsMax }, deliver: (_, delivery) => fail(delivery) })
   }
 
   upgrade(): void {
     this.fixture.broker.store.features.upgrade(RELEASE.level)
-    this.hosts.adoptNewRules()
+    this.fixture.broker.queues.refreshRules()
   }
 }
 
@@ -287,12 +287,25 @@ describe('a message that a consumer of JMS gives up', () => {
     assert.deepEqual([await s.bodies('a'), await s.bodies('DLQ.a')], ['missing', 'x'])
   })
 
+  it('is safe in a dead-letter queue that a worker has declared first, also from a lower policy', async (t) => {
+    const s = new Scene(t)
+    s.policy('low', { 'message-ttl': 1 })
+    s.policy('p', { 'jms-dead-letter-queue': 'DLQ.{queue}' }, { priority: 1 })
+    const early = s.queue('DLQ.b', QUORUM)
+    await s.send(early.name, 'b').then(() => s.pass(1000))
+    s.consume(early, (_, delivery) => early.delivered < 30 && delivery.requeue())
+    await s.pass(10)
+    assert.equal(early.delivered, 30)
+  })
+
   it('finds a dead-letter queue of the default type, which workers can declare', async (t) => {
     const s = new Scene(t)
     s.hosts.put('/', { defaultQueueType: 'quorum' })
     await s.failing(s.queue('q'), (delivery) => delivery.reject())
     await s.send('q', 'a')
     assert.equal(s.queue(DLQ).published, 1)
+    s.hosts.put('/', { defaultQueueType: 'stream' })
+    assert.equal(s.host.queues.jmsType, 'classic')
   })
 
   it('comes in the order of arrival from a declared quorum queue, unless that has asked for priorities', async (t) => {
@@ -301,7 +314,7 @@ describe('a message that a consumer of JMS gives up', () => {
     const orders: string[] = []
     for (const name of ['plain', 'ranked']) {
       await s.send(s.queue(name, QUORUM).name, '195')
-      orders.push((await s.join(s.queue(name, QUORUM), { defaults: { returnsMax: 9 } })).bodies.join(''))
+      orders.push((await s.join(s.queue(name, QUORUM), { jmsDefaults: { returnsMax: 9 } })).bodies.join(''))
     }
     assert.deepEqual(orders, ['195', '951'])
   })
@@ -331,16 +344,16 @@ describe('feature level 12', () => {
       assert.throws(() => s.queue('q', table), /queue-rules needs feature level 12/)
   })
 
-  it('lets no policy that begins to match expire a backlog', async (t) => {
+  it('is refused while a policy that begins to match could drop stored messages', async (t) => {
     const s = await atLevel11(t)
-    s.policy('p', { 'jms-delivery-limit': 5, 'message-ttl': 1 })
+    const changes = () => runToEnd(findingRuleChanges(s.hosts.all()))
     await s.send(s.queue('q', QUORUM).name, 'ab')
-    await s.pass(1000)
-    s.upgrade()
-    await s.send('q', 'c')
-    await s.restart()
-    await s.pass(1000)
-    assert.deepEqual((await s.join(s.queue('q', QUORUM), {})).bodies, ['a', 'b'])
+    for (const key of ['message-ttl', 'expires', 'max-length', 'max-length-bytes']) {
+      s.policy('p', { 'jms-delivery-limit': 5, [key]: 1 })
+      assert.throws(changes, /would begin to apply to queue 'q'/)
+    }
+    s.host.queues.purge('q', OPERATOR)
+    assert.equal(changes().length, 1)
   })
 
   it('changes order, policy keys and times to live only with the upgrade, which lists the queues', async (t) => {
@@ -359,8 +372,8 @@ describe('feature level 12', () => {
     assert.deepEqual(runToEnd(findingRuleChanges(s.hosts.all())), [
       "queue 'jms' in vhost '/': it delivers in the order of arrival, unless a policy sets jms-priorities.",
       "queue 'keyed' in vhost '/': dead letters without an exchange go to dead; a message dies after 2 deliveries.",
-      "queue 'keyed-quorum' in vhost '/': the policy keys applies instead of none; its policy keys change from [] to [jms-dead-letter-queue, jms-delivery-limit]; dead letters without an exchange go to dead; a message dies after 2 deliveries.",
-      "queue 'timed' in vhost '/': its stored messages keep their present time to live, whatever a policy sets.",
+      `queue 'keyed-quorum' in vhost '/': its policy changes from {} to {"jms-dead-letter-queue":"dead","jms-delivery-limit":2}; dead letters without an exchange go to dead; a message dies after 2 deliveries.`,
+      "queue 'timed' in vhost '/': its stored messages keep their time to live if the policy changes.",
     ])
     assert.equal(s.fixture.broker.store.features.state.format, 10)
 

@@ -138,15 +138,6 @@ export class VirtualHosts {
     return settings
   }
 
-  /** Called when the feature level has risen. A policy that begins to match must not expire stored messages. */
-  adoptNewRules(): void {
-    const { engine } = this.#parts
-    for (const { name, state } of this.#hosts.values())
-      if (state.rules.hasKey('message-ttl'))
-        engine.keepTtls(name, (queue) => state.rules.rulesOf(queue, false))
-    engine.refreshRules()
-  }
-
   /** Called before a client creates a host. @throws MqError outOfMemory */
   admitNew(): void {
     this.#parts.memory.admit('definitions', HOST_BYTES)

@@ -12,7 +12,6 @@ import { MESSAGES_QUEUE_ID } from './journal/queue-topic.ts'
 import type { Queue, QueueShape } from './model/queue.ts'
 import type { QueueStatus } from './model/queue-counts.ts'
 import type { QueueMessage } from './model/queue-message.ts'
-import type { QueueOwner } from './model/queue-owner.ts'
 import type { DeathReason } from './model/queue-rules.ts'
 import type { Receiver, Subscription, Taker } from './model/receiver.ts'
 import type { SyncNeed } from './model/sync-need.ts'
@@ -96,10 +95,9 @@ export class QueueEngine extends EngineLifecycle {
   /**
    * Lets the present messages of a space keep the time to live of their queues. Call this before a change of the rules.
    * It is not sliced, because that change must be in the same entry.
-   * @param rulesOf those before the change
    */
-  keepTtls(space: string, rulesOf: QueueOwner['rulesOf'] = this.rulesOf): void {
-    if (this.allowsNewRules) this.requireTerm().keepTtls(space, rulesOf)
+  keepTtls(space: string): void {
+    if (this.allowsNewRules) this.requireTerm().keepTtls(space)
   }
 
   /** Stores a change of `Definitions`. @param isUrgent whether it is written in this turn */

@@ -133,8 +133,8 @@ export class Term {
   }
 
   /** See `QueueEngine.keepTtls`. */
-  keepTtls(space: string, rulesOf: QueueOwner['rulesOf']): void {
-    const { store } = this.#parts
+  keepTtls(space: string): void {
+    const { rulesOf, store } = this.#parts
     const end = this.journal.messages.queue.nextOffset
     for (const queue of this.#state.queuesOf(space))
       for (const list of queue.lists()) {

@@ -36,7 +36,7 @@ export class EffectiveRules implements QueueRules {
   readonly requeuesAtBack: boolean
   readonly hasDeadLetters: boolean
   /** `deadLetterQueueFor` keeps those that a client of JMS has sent. */
-  readonly reportsExpired = true
+  readonly reportsExpired: boolean
   /** Whether a dead letter waits until it has destinations, and all of them take it. */
   readonly holdsDeadLetters: boolean
   readonly jms: JmsRules
@@ -80,6 +80,7 @@ export class EffectiveRules implements QueueRules {
     this.hasDeadLetters =
       settings['dead-letter-exchange'] !== undefined ||
       (jms.isForAllDeaths && jms.deadLetterQueue !== undefined)
+    this.reportsExpired = context.allowsNewRules
     this.holdsDeadLetters =
       this.hasDeadLetters &&
       settings['dead-letter-strategy'] === 'at-least-once' &&

@@ -35,12 +35,12 @@ export interface RuleContext {
   readonly allowsNewRules: boolean
   /** See `HostSettings`. */
   readonly lacksDeliveryLimit?: boolean
-  /** See `isDeadLetterQueue`. Such a queue has no delivery limit, and passes on only what consumers give up. */
-  readonly isLast?: boolean
+  /** See `fitsDeadLetterRule`. Such a queue has no delivery limit, and passes on only what consumers give up. */
+  readonly isDeadLetterQueue?: boolean
 }
 
 export function jmsRulesOf(declaration: Declaration, settings: Table, context: RuleContext): JmsRules {
-  const { allowsNewRules, isLast } = context
+  const { allowsNewRules, isDeadLetterQueue } = context
   const kind = declaration.arguments[JMS_ARGUMENT]
   const isJmsQueue = kind !== undefined
   const keys = isJmsQueue || allowsNewRules ? settings : NO_FIELDS
@@ -50,11 +50,11 @@ export function jmsRulesOf(declaration: Declaration, settings: Table, context: R
     isSubscription: kind === 'subscription' || kind === 'shared',
     dropsExpired: !declaration.isDurable && kind !== 'queue',
     deadLetterQueue: deadLetterRuleOf(
-      isLast || name === undefined ? DEFAULT_DEAD_LETTER_QUEUE : String(name),
+      isDeadLetterQueue || name === undefined ? DEFAULT_DEAD_LETTER_QUEUE : String(name),
       declaration,
     ),
-    isForAllDeaths: !isLast && (isJmsQueue || (name ?? limit) !== undefined),
-    returnsMax: returnsMaxOf(isLast ? -1 : limit),
+    isForAllDeaths: !isDeadLetterQueue && (isJmsQueue || (name ?? limit) !== undefined),
+    returnsMax: returnsMaxOf(isDeadLetterQueue ? -1 : limit),
     hasPriorities: allowsNewRules ? hasPriorities === true : isJmsQueue,
   }
 }
@@ -75,8 +75,8 @@ export function deadLetterQueueOf(queue: string, rule: string): string {
   return Buffer.byteLength(name) > NAME_BYTES_MAX ? DEFAULT_DEAD_LETTER_QUEUE : name
 }
 
-/** The name decides, because a consumer can create it before the first dead letter. @param rule see `JmsRules.deadLetterQueue` */
-export function isDeadLetterQueue(name: string, rule = ''): boolean {
+/** Whether a queue gets dead letters. Its name decides, because a consumer can create it before the first dead letter. @param rule see `JmsRules.deadLetterQueue` */
+export function fitsDeadLetterRule(name: string, rule = ''): boolean {
   const at = rule.indexOf(PLACEHOLDER)
   if (name === DEFAULT_DEAD_LETTER_QUEUE || name === rule) return true
   return at >= 0 && name.startsWith(rule.slice(0, at)) && name.endsWith(rule.slice(at + PLACEHOLDER.length))

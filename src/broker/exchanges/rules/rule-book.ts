@@ -5,7 +5,7 @@ import type { AppliedPolicies, ExchangeDefinition, HostSettings, Policy } from '
 import { NO_FIELDS } from '../model/table.ts'
 import { EffectiveRules } from './effective-rules.ts'
 import { inertSettings } from './inert-settings.ts'
-import { hasJmsSetting, isDeadLetterQueue, type RuleContext } from './jms-rules.ts'
+import { fitsDeadLetterRule, hasJmsSetting, type RuleContext } from './jms-rules.ts'
 import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
 import { merged } from './settings.ts'
@@ -20,13 +20,15 @@ interface Match {
 export class RuleBook {
   readonly lists: Readonly<Record<PolicyKind, PolicyList>>
   readonly #log: Logger
-  readonly #level: RuleContext
+  readonly #level: Pick<RuleContext, 'allowsNewRules'>
   readonly #settingsOf: () => HostSettings
   /** By the names of the policy and the operator policy. */
   readonly #matches = new Map<string | undefined, Map<string | undefined, Match>>()
   #byExchange = new WeakMap<ExchangeDefinition, AppliedPolicies>()
+  /** The values of `jms-dead-letter-queue` in all policies. */
+  #deadLetterRules: string[] | undefined
 
-  constructor(log: Logger, level: RuleContext, settingsOf: () => HostSettings) {
+  constructor(log: Logger, level: Pick<RuleContext, 'allowsNewRules'>, settingsOf: () => HostSettings) {
     this.lists = { policy: new PolicyList(log), operatorPolicy: new PolicyList(log) }
     this.#log = log
     this.#level = level
@@ -37,6 +39,7 @@ export class RuleBook {
   refresh(): void {
     this.#matches.clear()
     this.#byExchange = new WeakMap()
+    this.#deadLetterRules = undefined
   }
 
   hasKey(key: string): boolean {
@@ -59,8 +62,12 @@ export class RuleBook {
       if (settings.length > 0)
         this.#log.warn({ vhost: shape.space, queue: name, settings }, 'some queue settings have no effect')
     }
-    return isDeadLetterQueue(name, rules.jms.deadLetterQueue)
-      ? new EffectiveRules(declaration, match.applied, { ...context, isLast: true })
+    this.#deadLetterRules ??= [
+      ...new Set([...this.lists.policy.all()].flatMap((each) => deadLetterRuleIn(each) ?? [])),
+    ]
+    const named = allowsNewRules ? this.#deadLetterRules : []
+    return [rules.jms.deadLetterQueue, ...named].some((rule) => fitsDeadLetterRule(name, rule))
+      ? new EffectiveRules(declaration, match.applied, { ...context, isDeadLetterQueue: true })
       : rules
   }
 
@@ -76,8 +83,12 @@ export class RuleBook {
   #match(target: PolicyTarget, name: string, allowsNewRules = true): Match {
     const { operatorPolicy, policy } = this.lists
     const find = (list: PolicyList): Policy | undefined => {
-      for (const each of list.matches(target, name))
-        if (!skips(each, target, name, allowsNewRules)) return each
+      for (const each of list.matches(target, name)) {
+        // in 0.12.0, a policy with a key of JMS matches no quorum queue
+        if (!allowsNewRules && target === 'quorum' && hasJmsSetting(each.definition)) continue
+        // its limits would destroy the dead letters that it asks for
+        return allowsNewRules && target !== 'exchange' && namesQueue(each, name) ? undefined : each
+      }
       return undefined
     }
     const [user, operator] = [find(policy), find(operatorPolicy)]
@@ -95,10 +106,11 @@ export class RuleBook {
   }
 }
 
-function skips({ definition }: Policy, target: PolicyTarget, name: string, allowsNewRules: boolean): boolean {
-  // in 0.12.0, a policy with a key of JMS matches no quorum queue
-  if (!allowsNewRules) return target === 'quorum' && hasJmsSetting(definition)
-  // its limits would destroy the dead letters that it asks for
-  const rule = definition['jms-dead-letter-queue']
-  return target !== 'exchange' && typeof rule === 'string' && isDeadLetterQueue(name, rule)
+function deadLetterRuleIn({ definition: { 'jms-dead-letter-queue': rule } }: Policy): string | undefined {
+  return typeof rule === 'string' ? rule : undefined
+}
+
+function namesQueue(policy: Policy, name: string): boolean {
+  const rule = deadLetterRuleIn(policy)
+  return rule !== undefined && fitsDeadLetterRule(name, rule)
 }

@@ -203,10 +203,10 @@ export class Dispatcher {
   #release(lease: Lease, outcome: Outcome): void {
     const isCounted = outcome === 'returned' || outcome === 'requeued'
     const { agenda, edits, journal, rulesOf } = this.#parts
-    const { bytes, cursor, defaults, id, returnCount } = lease
+    const { bytes, cursor, jmsDefaults, id, returnCount } = lease
     const rules = rulesOf(this.queue)
-    const { returnsMax } = rules.hasOwnReturnsMax ? rules : (defaults ?? rules)
-    if (isCounted && (rules.countsReturns || defaults))
+    const { returnsMax } = rules.hasOwnReturnsMax ? rules : (jmsDefaults ?? rules)
+    if (isCounted && (rules.countsReturns || jmsDefaults))
       edits.setReturns(this.queue, cursor.list, id, returnCount + 1)
     else if (outcome === 'flagged' && rules.flagsOnlyReturns && !cursor.list.returns?.has(id))
       edits.setReturns(this.queue, cursor.list, id, 0)
@@ -331,7 +331,7 @@ export class Dispatcher {
   #deliver(cursor: QueueCursor, consumer: Receiver | undefined, message: QueueMessage, group?: Group): void {
     const { totals } = this.#parts
     const lease = new Lease(this, cursor, message.id, message.bodyBytes)
-    lease.defaults = consumer?.defaults
+    lease.jmsDefaults = consumer?.jmsDefaults
     lease.group = group
     this.#deliveredCount++
     this.#overtakes = cursor === this.cursors[0] ? this.#overtakes + 1 : 0

@@ -17,7 +17,7 @@ export class Lease implements Delivery {
   readonly isRedelivered: boolean
   readonly returnCount: number
   /** Those of its consumer. */
-  defaults: Receiver['defaults']
+  jmsDefaults: Receiver['jmsDefaults']
   group: Group | undefined
   /** See `Delivery.reject`. */
   cause: string | undefined

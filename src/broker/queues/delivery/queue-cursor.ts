@@ -222,7 +222,7 @@ export class QueueCursor {
 }
 
 export function ignoresPriorityFor(rules: QueueRules, receiver?: Receiver): boolean {
-  return rules.ignoresPriority === true || (receiver?.defaults !== undefined && !rules.hasOwnOrder)
+  return rules.ignoresPriority === true || (receiver?.jmsDefaults !== undefined && !rules.hasOwnOrder)
 }
 
 /**

@@ -78,7 +78,7 @@ export class Removals {
 
   #needsLetter({ lease, reason }: Death, message: QueueMessage | undefined): boolean {
     const { hasDeadLetters, reportsExpired } = this.#parts.rulesOf(this.#queue)
-    if (hasDeadLetters || lease.defaults) return true
+    if (hasDeadLetters || lease.jmsDefaults) return true
     return reportsExpired === true && reason === 'expired' && (message?.ttlMs ?? -1) >= 0
   }
 

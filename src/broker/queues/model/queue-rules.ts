@@ -22,7 +22,7 @@ export interface QueueRules {
   levelOf(priority: number, lacksPriority?: boolean): number
   /** Whether all lists deliver in the order of arrival instead. */
   readonly ignoresPriority?: boolean
-  /** See `Receiver.defaults`. */
+  /** See `Receiver.jmsDefaults`. */
   readonly hasOwnOrder?: boolean
   /** After so many messages of a higher list, a waiting lower list delivers one. */
   readonly overtakesMax: number
@@ -36,7 +36,7 @@ export interface QueueRules {
   readonly flagsOnlyReturns?: boolean
   /** A message dies when it returns more often. Requires `countsReturns`. */
   readonly returnsMax: number
-  /** See `Receiver.defaults`. */
+  /** See `Receiver.jmsDefaults`. */
   readonly hasOwnReturnsMax?: boolean
   /** Whether a requeued message waits behind the others, so that it cannot block them. */
   readonly requeuesAtBack?: boolean

@@ -36,7 +36,7 @@ export interface Receiver {
    * Set for a consumer with the habits of JMS. What it gives up goes to `QueueOwner.deadLetter` in each queue. This limit
    * applies unless the queue `hasOwnReturnsMax`, and it gets the order of arrival unless the queue `hasOwnOrder`.
    */
-  readonly defaults?: Pick<QueueRules, 'returnsMax'> | undefined
+  readonly jmsDefaults?: Pick<QueueRules, 'returnsMax'> | undefined
   /** Other messages stay ready for other consumers. The result depends only on the arguments: see `redeliveriesOf`. */
   readonly accepts?: ((message: QueueMessage, redeliveries: number) => boolean) | undefined
   /**

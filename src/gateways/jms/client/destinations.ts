@@ -88,7 +88,7 @@ export class Destinations {
 
   /** Creates it on first use, so that the declaration of an AMQP client with the same terms matches it. */
   queueOf(name: string, terms?: QueueTerms, isDurable = true): Queue {
-    const { host, parts, permit } = this.#session
+    const { host, permit } = this.#session
     const known = host.queues.find(name)
     if (known) return terms ? this.checkArguments(known, terms.arguments) : known
     const topic = virtualTopicOf(name)
@@ -100,9 +100,7 @@ export class Destinations {
     permit.toDeclare('queue', name, own)
     if (topic) this.admitReading(topic)
     const given = { name, isDurable, isAutoDelete, isExclusive: false, arguments: own }
-    // 0.12.0 has the rules of JMS only for classic queues
-    const defaultType = parts.broker.queues.allowsNewRules ? host.state.settings.defaultQueueType : 'classic'
-    const { type } = completed(given, defaultType)
+    const { type } = completed(given, host.queues.jmsType)
     const isJms = isSettingOf(type, 'jms') && Object.keys(own).length === 0
     return this.#create(
       isJms ? { ...given, arguments: { [JMS_ARGUMENT]: 'queue', 'x-queue-type': type } } : given,

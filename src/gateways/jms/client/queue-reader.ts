@@ -27,7 +27,7 @@ export class QueueReader implements Receiver {
   readonly priority: number
   readonly isExclusive: boolean
   readonly accepts: Receiver['accepts']
-  readonly defaults: Receiver['defaults']
+  readonly jmsDefaults: Receiver['jmsDefaults']
   readonly subscription: Subscription
   /** Undefined for a subscription, whose bindings have applied the selector. */
   readonly destination: Destination | undefined
@@ -46,7 +46,7 @@ export class QueueReader implements Receiver {
     this.destination = destination
     this.priority = order.priority ?? 0
     this.isExclusive = order.isExclusive ?? false
-    this.defaults = defaultsOf(order)
+    this.jmsDefaults = defaultsOf(order)
     this.accepts =
       destination &&
       selector &&
@@ -94,7 +94,7 @@ export class QueueReader implements Receiver {
 }
 
 /** A consumer that uses RabbitMQ's addresses gets only the rules of the queue, as it does there. */
-function defaultsOf({ destinations, limitsRedelivery }: ConsumerOrder): Receiver['defaults'] {
+function defaultsOf({ destinations, limitsRedelivery }: ConsumerOrder): Receiver['jmsDefaults'] {
   if (destinations.every(({ kind }) => kind === 'exchange')) return undefined
   return { returnsMax: limitsRedelivery ? Number.POSITIVE_INFINITY : JMS_RETURNS_MAX }
 }

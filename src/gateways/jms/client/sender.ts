@@ -153,7 +153,7 @@ export class Sender {
   }
 }
 
-/** Whether a strict address names a missing queue. */
+/** Whether an address in RabbitMQ's form names a missing queue. */
 export function lacksQueue({ host }: Session, address: Address): boolean {
   if (!address.isRabbitAddress || exchangeOf(address) !== '') return false
   return !host.queues.find(keyOf(address)) && !isDirectReplyKey(address.name)

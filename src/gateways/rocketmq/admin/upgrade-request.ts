@@ -37,8 +37,7 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       checkReplicas(broker, upgrade)
       const afterTopic = request.optionalText('afterTopic')
       const extFields = fullDiskChange(broker.store, upgrade.level)
-      if (changesRules(broker, upgrade))
-        Object.assign(extFields, await prepareRules(broker, isDryRun && !afterTopic))
+      if (changesRules(broker, upgrade) && !afterTopic) extFields.queueChanges = await queueChanges(broker)
       if (upgrade.level >= ADOPTION_LEVEL && !upgrade.isForTables) {
         await broker.migration.requireRoom(broker.replication)
         const adoption = new RetentionAdoption(broker)
@@ -52,7 +51,7 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
         checkReplicas(broker, upgrade)
       }
       if (isDryRun) return { extFields }
-      await raise(broker, upgrade)
+      raise(broker, upgrade)
       return {}
     },
   }
@@ -62,24 +61,17 @@ function changesRules({ queues }: Broker, { isForTables, level }: Upgrade): bool
   return !isForTables && level >= QUEUE_RULES.level && !queues.allowsNewRules
 }
 
-/** Waits for the queues. @returns the fields of the dry run @throws MqError busy */
-async function prepareRules(
-  { hosts, queues, scope }: Broker,
-  listsQueues: boolean,
-): Promise<Record<string, string>> {
+/** @returns sentences as JSON @throws MqError busy; refused if the upgrade would drop messages */
+async function queueChanges({ hosts, queues, scope }: Broker): Promise<string> {
   for (let left = LOAD.countMax; left > 0 && !queues.isServing; left--) await scope.sleep(LOAD.pauseMs)
   queues.checkServing()
-  if (!listsQueues) return {}
-  return { queueChanges: JSON.stringify(await scope.runner().run(findingRuleChanges(hosts.all()))) }
+  return JSON.stringify(await scope.runner().run(findingRuleChanges(hosts.all())))
 }
 
-async function raise(broker: Broker, upgrade: Upgrade): Promise<void> {
-  const adoptsRules = changesRules(broker, upgrade)
-  if (upgrade.isForTables) broker.store.features.upgradeTables(upgrade.level)
-  else broker.store.features.upgrade(upgrade.level)
-  if (!adoptsRules) return
-  broker.hosts.adoptNewRules()
-  await broker.queues.stored(true)
+function raise({ queues, store }: Broker, { isForTables, level }: Upgrade): void {
+  if (isForTables) store.features.upgradeTables(level)
+  else store.features.upgrade(level)
+  queues.refreshRules()
 }
 
 function checkReplicas({ replication }: Broker, upgrade: Upgrade): void {
