@@ -25,7 +25,7 @@ export function deadLetterQueueFor(
   const { formats } = host.state.parts
   const { deadLetterQueue: rule, dropsExpired, isForAllDeaths } = host.queues.rulesOf(queue).jms
   if (rule === undefined || reason === 'overflow') return undefined
-  if (reason === 'expired' && !isForAllDeaths && message.format === DEFAULT_FORMAT) return undefined
+  if (reason === 'expired' && !isForAllDeaths && !isSentByJms(host, message)) return undefined
   const format = formats.of(message.format)
   // Qpid JMS rejects the messages that expire in its buffer, by the clock of their sender
   const mayHaveExpired = reason === 'expired' || (reason === 'rejected' && message.ttlMs >= 0)
@@ -40,6 +40,11 @@ export function deadLetterQueueFor(
   }
   const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
   return host.queues.find(name) ?? host.queues.provide({ name, ...flags, arguments: table })
+}
+
+/** A sender of AMQP 1.0 that uses RabbitMQ's addresses expects RabbitMQ's rules. */
+function isSentByJms({ state }: VirtualHost, message: QueueMessage): boolean {
+  return message.format !== DEFAULT_FORMAT && !state.parts.formats.jms(message.format).headOf(message).plain
 }
 
 /** The first name is that of ActiveMQ Classic, and the others are those of Artemis. */

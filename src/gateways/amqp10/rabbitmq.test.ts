@@ -187,3 +187,23 @@ describe('what AMQP 1.0 does not support', () => {
     )
   })
 })
+
+describe('a persistent message that expires in a declared queue', () => {
+  it("reaches ActiveMQ.DLQ only if its address had not RabbitMQ's form", async (t) => {
+    const amqp = await TestAmqp10.open(t)
+    const { queues } = amqp.test.broker.hosts.get('/')
+    const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
+    queues.declare({ name: 'declared', ...flags, arguments: {} }, OPERATOR)
+    const client = await amqp.connect()
+    const brief = new Writer().list(D.header).flag(true).null().uint(50).end().raw(A).bytes
+    const counts: (number | undefined)[] = []
+    for (const [at, address] of ['/queues/declared', 'declared'].entries()) {
+      client.write(producing(at + 1, ['target', address]))
+      await amqp.clock.advance(100)
+      client.write(transfer(at, brief, { handle: at + 1 }))
+      await amqp.clock.advance(1000)
+      counts.push(queues.find('declared')?.published, queues.find('ActiveMQ.DLQ')?.published)
+    }
+    assert.deepEqual(counts, [1, undefined, 2, 1])
+  })
+})
