@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
 import type { TestContext } from 'node:test'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import { eventually } from '../harness/eventually.ts'
 import { ManagementClient } from '../harness/management-client.ts'
 import { MAIN } from '../harness/server-process.ts'
 import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
 import { SETTINGS } from './group.ts'
 import { V0_12 } from './releases.ts'
 import { consumed, withChannel } from './samples/amqp.ts'
@@ -14,6 +16,11 @@ const QUEUES = { jms: { 'x-jms': 'queue' }, timed: {}, quorum: { 'x-queue-type':
 
 export const queueRuleScenarios: readonly Scenario[] = [
   { release: V0_12, name: 'keeps the rules of its queues until cluster upgrade, which lists them', run },
+  {
+    release: V0_12,
+    name: 'keeps the policies that it has imported from a file of RabbitMQ 3',
+    run: keepImported,
+  },
 ]
 
 async function run(t: TestContext): Promise<void> {
@@ -60,4 +67,31 @@ async function run(t: TestContext): Promise<void> {
       await eventually(async () => assert.equal(bodies.join(''), queue === 'quorum' ? '951' : '195'))
     })
   }
+}
+
+async function keepImported(t: TestContext): Promise<void> {
+  const [vhost, amqpDefinitionsFile] = ['/', `${testFolder(t)}/definitions.json`]
+  const policies = [
+    { vhost, name: 'ha', pattern: '', priority: 1, definition: { 'ha-mode': 'all', 'max-length': 9 } },
+    { vhost, name: 'short', pattern: '', definition: { 'max-length': 1 } },
+  ]
+  const queues = [{ vhost, name: 'q', durable: true, arguments: QUEUES.quorum }]
+  writeFileSync(amqpDefinitionsFile, JSON.stringify({ rabbit_version: '3.13.7', policies, queues }))
+  const broker = await BrokerProcess.start(t, { main: V0_12.main, settings: SETTINGS })
+  const { kafka: amqpListenPort, spare: amqpManagementPort } = broker.ports
+  await broker.restart({
+    settings: { amqpDefinitionsFile, amqpListenPort, amqpManagementPort, kafkaListenPort: -1 },
+  })
+  const [url, api] = [`amqp://${broker.host}:${amqpListenPort}`, new ManagementClient(amqpManagementPort)]
+  await eventually(() => api.expect(200, 'guest GET queues/%2F/q'))
+  await withChannel(url, async (channel) =>
+    [...'123'].map((body) => channel.sendToQueue('q', Buffer.from(body))),
+  )
+  // shows when the import of this start has ended
+  queues.push({ vhost, name: 'later', durable: true, arguments: QUEUES.quorum })
+  writeFileSync(amqpDefinitionsFile, JSON.stringify({ rabbit_version: '3.13.7', policies, queues }))
+  await broker.restart({ main: MAIN })
+  await eventually(() => api.expect(200, 'guest GET queues/%2F/later'))
+  const shown = await api.expect(200, 'guest GET queues/%2F/q?columns=messages,policy')
+  assert.deepEqual(shown, { messages: 3, policy: 'ha' })
 }

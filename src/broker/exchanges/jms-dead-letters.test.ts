@@ -24,7 +24,7 @@ describe('a JMS queue', () => {
     [DLQ, 10],
     ['dead', 2],
   ] as const)
-    it(`moves a message to ${name} after ${limit} deliveries, and no further`, async (t) => {
+    it(`moves a message to ${name} after ${limit} deliveries, where it has no limit`, async (t) => {
       const test = new TestHosts(t)
       const named = name === DLQ ? {} : { 'jms-dead-letter-queue': name }
       if (name === DLQ) test.queue(DLQ, QUEUE)
@@ -38,7 +38,7 @@ describe('a JMS queue', () => {
         seen.push(TEST_FORMAT.headersOf(message)) < 20 ? delivery.release(true) : delivery.reject(),
       )
       await test.pass(10)
-      assert.deepEqual([test.queue('q').delivered, seen.length, test.host.queues.count], [limit, 20, 2])
+      assert.deepEqual([test.queue('q').delivered, seen.length, test.queue(DLQ).published], [limit, 20, 1])
       assert.deepEqual([seen[0]?._AMQ_ORIG_ADDRESS, seen[0]?._AMQ_ORIG_QUEUE], ['a.b', 'q'])
       assert.match(String(seen[0]?.dlqDeliveryFailureCause), /delivery limit/)
     })

@@ -151,6 +151,16 @@ describe('a quorum queue', () => {
     assert.equal(consumer.got.map(({ body }) => body).join(''), '9ab9ab9ab')
   })
 
+  it('without a limit lets a new message of high priority pass a requeued one', async (t) => {
+    const s = new Scene(t)
+    const queue = s.queue('q', { ...QUORUM, 'x-delivery-limit': -1 })
+    await s.send('q', '9ab')
+    const { got } = await s.join(queue, { credit: 1 })
+    got[0]?.delivery.requeue()
+    await s.send('q', '8')
+    assert.deepEqual((await s.join(queue, {})).bodies, ['8', 'a', 'b', '9*'])
+  })
+
   it('has no default limit in a virtual host without one, whatever its policies are', async (t) => {
     const s = new Scene(t)
     const queues = [s.queue('q', QUORUM), s.queue('own', { ...QUORUM, 'x-delivery-limit': 3 })]
@@ -296,6 +306,16 @@ describe('a message that a consumer of JMS gives up', () => {
     s.consume(early, (_, delivery) => early.delivered < 30 && delivery.requeue())
     await s.pass(10)
     assert.equal(early.delivered, 30)
+  })
+
+  it('meets no delivery limit of a policy in a dead-letter queue, and leaves it only for the shared one', async (t) => {
+    const s = new Scene(t)
+    s.policy('p', { 'jms-dead-letter-queue': 'DLQ.{queue}' })
+    s.policy('limit', { 'delivery-limit': 5 }, {}, s.host.operatorPolicies)
+    const own = s.queue('DLQ.a', QUORUM)
+    s.consume(own, (_, delivery) => (own.delivered < 30 ? delivery.requeue() : delivery.reject()))
+    await s.send(own.name, 'a')
+    assert.deepEqual([own.delivered, await s.bodies(DLQ)], [30, 'a'])
   })
 
   it('finds a dead-letter queue of the default type, which workers can declare', async (t) => {

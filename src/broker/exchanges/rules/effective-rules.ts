@@ -72,7 +72,7 @@ export class EffectiveRules implements QueueRules {
     this.servesOnArrival = !jms.isJmsQueue
     this.singleConsumer = singleConsumerOf(settings, isQuorum)
     this.flagsOnlyReturns = jms.isJmsQueue
-    const ownReturnsMax = ownReturnsMaxOf(settings, jms)
+    const ownReturnsMax = ownReturnsMaxOf(declaration, settings, jms, context)
     this.returnsMax = ownReturnsMax ?? defaultReturnsMax(isQuorum, context)
     this.hasOwnReturnsMax = ownReturnsMax !== undefined
     this.countsReturns = isQuorum || jms.isJmsQueue || this.returnsMax < NO_LIMIT
@@ -122,7 +122,16 @@ function defaultReturnsMax(isQuorum: boolean, { lacksDeliveryLimit }: RuleContex
   return isQuorum && !lacksDeliveryLimit ? QUORUM_DELIVERY_LIMIT : NO_LIMIT
 }
 
-function ownReturnsMaxOf({ 'delivery-limit': given }: Table, { returnsMax }: JmsRules): number | undefined {
+function ownReturnsMaxOf(
+  declaration: Declaration,
+  settings: Table,
+  { returnsMax }: JmsRules,
+  context: RuleContext,
+): number | undefined {
+  // a policy for all queues must not drop dead letters
+  const given = context.isDeadLetterQueue
+    ? declaration.arguments['x-delivery-limit']
+    : settings['delivery-limit']
   return given === undefined ? returnsMax : Math.min(limitOf(given), returnsMax ?? NO_LIMIT)
 }
 

@@ -35,12 +35,12 @@ export interface RuleContext {
   readonly allowsNewRules: boolean
   /** See `HostSettings`. */
   readonly lacksDeliveryLimit?: boolean
-  /** See `fitsDeadLetterRule`. Such a queue has no delivery limit, and passes on only what consumers give up. */
+  /** See `fitsDeadLetterRule`. Such a queue has no delivery limit, and drops what expires in it. */
   readonly isDeadLetterQueue?: boolean
 }
 
 export function jmsRulesOf(declaration: Declaration, settings: Table, context: RuleContext): JmsRules {
-  const { allowsNewRules, isDeadLetterQueue } = context
+  const { allowsNewRules, isDeadLetterQueue = false } = context
   const kind = declaration.arguments[JMS_ARGUMENT]
   const isJmsQueue = kind !== undefined
   const keys = isJmsQueue || allowsNewRules ? settings : NO_FIELDS
@@ -48,12 +48,12 @@ export function jmsRulesOf(declaration: Declaration, settings: Table, context: R
   return {
     isJmsQueue,
     isSubscription: kind === 'subscription' || kind === 'shared',
-    dropsExpired: !declaration.isDurable && kind !== 'queue',
+    dropsExpired: isDeadLetterQueue || (!declaration.isDurable && kind !== 'queue'),
     deadLetterQueue: deadLetterRuleOf(
       isDeadLetterQueue || name === undefined ? DEFAULT_DEAD_LETTER_QUEUE : String(name),
       declaration,
     ),
-    isForAllDeaths: !isDeadLetterQueue && (isJmsQueue || (name ?? limit) !== undefined),
+    isForAllDeaths: isDeadLetterQueue || isJmsQueue || (name ?? limit) !== undefined,
     returnsMax: returnsMaxOf(isDeadLetterQueue ? -1 : limit),
     hasPriorities: allowsNewRules ? hasPriorities === true : isJmsQueue,
   }

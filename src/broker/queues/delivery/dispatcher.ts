@@ -82,7 +82,12 @@ export class Dispatcher {
 
   cursorOf(list: MessageList): QueueCursor {
     for (const cursor of this.cursors) if (cursor.list === list) return cursor
-    const cursor = new QueueCursor(list, this.#parts.state.doubtedEnd, this.#parts.rulesOf(this.queue))
+    const cursor = new QueueCursor(
+      list,
+      this.#parts.state.doubtedEnd,
+      this.#parts.rulesOf(this.queue),
+      this.cursors,
+    )
     this.cursors.push(cursor)
     this.cursors.sort((one, other) => other.list.level - one.list.level)
     return cursor
@@ -245,7 +250,7 @@ export class Dispatcher {
     let end = this.#parts.journal.readableEnd
     for (const cursor of this.cursors) {
       const head = this.#headOf(cursor, consumer)
-      if (head >= end || this.#isOvertaken(cursor)) continue
+      if (head >= end) continue
       oldest = cursor
       end = head
     }
@@ -261,19 +266,12 @@ export class Dispatcher {
     }
     let highest: QueueCursor | undefined
     for (const cursor of this.cursors) {
-      if (this.#headOf(cursor, consumer) >= this.#parts.journal.readableEnd || this.#isOvertaken(cursor))
-        continue
+      if (this.#headOf(cursor, consumer) >= this.#parts.journal.readableEnd) continue
       if (highest) return this.#overtakes < overtakesMax ? highest : cursor
       highest = cursor
     }
     this.#overtakes = 0
     return highest
-  }
-
-  #isOvertaken(cursor: QueueCursor): boolean {
-    if (cursor.hasRequeued && !this.#selection)
-      for (const other of this.cursors) if (other !== cursor && cursor.waitsFor(other)) return true
-    return false
   }
 
   #isOverLimit({ bytesMax, countMax, overflow }: QueueRules): boolean {

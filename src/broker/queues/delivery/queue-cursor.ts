@@ -21,6 +21,7 @@ export class QueueCursor {
   /** Those below this id may have been delivered before this cursor existed. */
   readonly #earlierEnd: number
   readonly #flagsOnlyReturns: boolean
+  readonly #all: readonly QueueCursor[]
   /** The messages that no consumer has looked at. */
   readonly #fresh: Cursor
   /** The ready messages below the position. No id is in two of them. */
@@ -33,7 +34,9 @@ export class QueueCursor {
   /** Messages between the position and the list's mark. */
   #markedCount = 0
 
-  constructor(list: MessageList, doubtedEnd: number, rules: QueueRules) {
+  /** @param all the cursors of its queue, if messages can be requeued */
+  constructor(list: MessageList, doubtedEnd: number, rules: QueueRules, all: readonly QueueCursor[] = []) {
+    this.#all = all
     this.list = list
     this.#fresh = new Cursor(list)
     this.#flagsOnlyReturns = rules.flagsOnlyReturns === true
@@ -48,16 +51,10 @@ export class QueueCursor {
     return this.#fresh.position
   }
 
-  /** The id of the first ready message, or `NO_ID`. */
+  /** The id of the next message to deliver, or `NO_ID`. */
   get head(): number {
     if (this.readyCount === this.#fresh.readyCount) return this.#fresh.head
     return this.#requeuedHead?.id ?? this.#inPlaceFrom(0)
-  }
-
-  /** Whether its head is requeued, and must wait for the head of another list. */
-  waitsFor(other: QueueCursor): boolean {
-    const [own, others] = [this.#requeuedHead, other.#requeuedHead]
-    return own !== undefined && (others ? others.serial < own.serial : other.head < own.end)
   }
 
   /** Whether the order of the ready messages would be lost with this cursor. */
@@ -193,9 +190,14 @@ export class QueueCursor {
     }
   }
 
+  /** Its first requeued message, unless that waits for a message of any list. */
   get #requeuedHead(): Place | undefined {
     const first = this.#requeued?.first
-    return first && first.end <= this.#inPlaceFrom(0) ? first : undefined
+    if (!first) return undefined
+    for (const each of this.#all)
+      if (each.#inPlaceFrom(0) < first.end || (each.#requeued?.first ?? first).serial < first.serial)
+        return undefined
+    return first
   }
 
   /** Like `nextFrom` for an id below the position, without the requeued messages. */

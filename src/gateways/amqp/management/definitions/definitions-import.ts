@@ -125,8 +125,15 @@ export class DefinitionsImport {
     this.#version = versions.find((version) => isBefore(version, 400)) ?? versions[0]
     if (given.some(({ hasMetadata }) => hasMetadata))
       this.#target.ignored.note('the metadata in the definitions of one vhost')
-    const policies = new Rabbitmq3Policies(given, this.#version, (item, reason) =>
-      this.#note('policies', { item, reason, isFailure: false }),
+    const policies = new Rabbitmq3Policies(
+      given,
+      this.#version,
+      (item, reason) => this.#note('policies', { item, reason, isFailure: false }),
+      // 0.12.0 has imported it like that. A start must not uncover another policy, whose limits could drop stored messages
+      (vhost, name, applyTo, isOperator) =>
+        this.#importer.by === undefined &&
+        this.#target.broker.hosts.find(vhost)?.[isOperator ? 'operatorPolicies' : 'policies'].find(name)
+          ?.applyTo === applyTo,
     )
     const files = [...given.map((file) => policies.rewritten(file)), policies.additions()]
     for (const wait of this.#importing(files)) if (wait) await this.#after(wait)

@@ -6,6 +6,9 @@ import { itemTitle } from '../../../../protocol/model/definitions-report.ts'
 /** The lists of a file, by their names. Their items are not checked yet. */
 type Lists = ReadonlyMap<string, readonly Table[]>
 
+/** Whether a policy must stay as the file has it. */
+type IsKept = (vhost: string, name: string, applyTo: string, isOperator: boolean) => boolean
+
 type Warn = (item: string, reason: string) => void
 
 /** A policy with such a key skipped these queues, before this version: `unsupported_policies` in RabbitMQ's source. */
@@ -32,14 +35,16 @@ export function isBefore(version: string | undefined, limit: number): boolean {
 export class Rabbitmq3Policies {
   readonly #version: string | undefined
   readonly #warn: Warn
+  readonly #isKept: IsKept
   /** The virtual hosts of a file of RabbitMQ 3. */
   readonly #hosts = new Set<Value | undefined>()
   readonly #hasExchangePolicies: boolean
 
-  constructor(files: readonly Lists[], version: string | undefined, warn: Warn) {
+  constructor(files: readonly Lists[], version: string | undefined, warn: Warn, isKept: IsKept) {
     const all = (name: string): Table[] => files.flatMap((file) => file.get(name) ?? [])
     this.#version = version
     this.#warn = warn
+    this.#isKept = isKept
     this.#hasExchangePolicies = all('policies').some(
       ({ definition }) => isTable(definition) && 'alternate-exchange' in definition,
     )
@@ -63,7 +68,10 @@ export class Rabbitmq3Policies {
   /** One more file. Quorum queues of RabbitMQ 3 have no default delivery limit, not even those that clients declare later. */
   additions(): Lists {
     return new Map([
-      ['default_delivery_limits', [...this.#hosts].map((vhost = null) => ({ vhost, value: -1 }))],
+      [
+        'default_delivery_limits',
+        [...this.#hosts].map((vhost = null) => ({ vhost, name: 'none', value: -1 })),
+      ],
     ])
   }
 
@@ -78,11 +86,19 @@ export class Rabbitmq3Policies {
       isBefore(this.#version, before) && Object.keys(definition).some((each) => key.test(each)) ? types : [],
     )
     if (!matched.some((type) => skipped.includes(type))) return [[name, fields]]
+    const title = itemTitle(isOperator ? 'operator policy' : 'policy', name, nameIn(vhost))
+    if (this.#isKept(String(vhost), name, applyTo, isOperator)) {
+      this.#warn(
+        title,
+        'it matches more queues than in RabbitMQ 3. To correct that, post the file to /api/definitions',
+      )
+      return [[name, fields]]
+    }
     // at an exchange, it can only set an alternate exchange, or hide a policy that does
     if (isOperator || !this.#hasExchangePolicies) skipped.push('exchange')
     const types = matched.filter((type) => !skipped.includes(type))
     this.#warn(
-      itemTitle(isOperator ? 'operator policy' : 'policy', name, nameIn(vhost)),
+      title,
       types.length > 0
         ? `taken as one policy for each type that it has matched in RabbitMQ 3: ${types.join(', ')}`
         : 'left out, because it has matched no type of queue in RabbitMQ 3',
