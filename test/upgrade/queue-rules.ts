@@ -75,8 +75,15 @@ async function keepImported(t: TestContext): Promise<void> {
     { vhost, name: 'ha', pattern: '', priority: 1, definition: { 'ha-mode': 'all', 'max-length': 9 } },
     { vhost, name: 'short', pattern: '', definition: { 'max-length': 1 } },
   ]
+  const parameters = [
+    { name: 'wide', value: { pattern: '', priority: 1, definition: { 'max-length': 9 } } },
+    { name: 'narrow', value: { pattern: '', 'apply-to': 'queues', definition: { 'max-length': 1 } } },
+  ].map((each) => ({ vhost, component: 'operator_policy', ...each }))
   const queues = [{ vhost, name: 'q', durable: true, arguments: QUEUES.quorum }]
-  writeFileSync(amqpDefinitionsFile, JSON.stringify({ rabbit_version: '3.13.7', policies, queues }))
+  writeFileSync(
+    amqpDefinitionsFile,
+    JSON.stringify({ rabbit_version: '3.13.7', parameters, policies, queues }),
+  )
   const broker = await BrokerProcess.start(t, { main: V0_12.main, settings: SETTINGS })
   const { kafka: amqpListenPort, spare: amqpManagementPort } = broker.ports
   await broker.restart({
@@ -89,7 +96,10 @@ async function keepImported(t: TestContext): Promise<void> {
   )
   // shows when the import of this start has ended
   queues.push({ vhost, name: 'later', durable: true, arguments: QUEUES.quorum })
-  writeFileSync(amqpDefinitionsFile, JSON.stringify({ rabbit_version: '3.13.7', policies, queues }))
+  writeFileSync(
+    amqpDefinitionsFile,
+    JSON.stringify({ rabbit_version: '3.13.7', parameters, policies, queues }),
+  )
   await broker.restart({ main: MAIN })
   await eventually(() => api.expect(200, 'guest GET queues/%2F/later'))
   const shown = await api.expect(200, 'guest GET queues/%2F/q?columns=messages,policy')

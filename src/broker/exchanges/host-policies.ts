@@ -41,8 +41,9 @@ export class HostPolicies {
     const policy = { name, pattern, applyTo, priority, definition }
     checkPolicy(this.#kind, policy)
     if (hasJmsSetting(definition)) this.#state.parts.useJms()
-    if (namesOwnQueues(definition)) this.#state.parts.useQueueRules()
     const before = this.find(name)
+    if (namesOwnQueues(definition) && !(before && namesOwnQueues(before.definition)))
+      this.#state.parts.useQueueRules()
     if (before && isEqual({ ...before }, policy)) return false
     const addedBytes = policyBytesOf(policy) - (before ? policyBytesOf(before) + SMALL_CHANGE_BYTES : 0)
     if (addedBytes > 0) this.#state.parts.memory.admit('definitions', addedBytes)

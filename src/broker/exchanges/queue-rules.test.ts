@@ -15,10 +15,11 @@ const DLQ = 'ActiveMQ.DLQ'
 
 class Scene extends TestHosts {
   /** The first character of a body is its priority, if it is a digit. */
-  async send(name: string, bodies: Iterable<string>): Promise<void> {
+  async send(name: string, bodies: Iterable<string>, ttlMs = -1): Promise<void> {
     for (const body of bodies) {
       const message = testMessage('', [name], { deliveryMode: 2 })
       message.setBody(Buffer.from(body))
+      message.ttlMs = ttlMs
       this.host.publisher.publish(
         Object.assign(message, { priority: Number.parseInt(body, 10) || 0 }),
         OPERATOR,
@@ -175,6 +176,14 @@ describe('a quorum queue', () => {
     assert.deepEqual(limits(), [20, 3])
   })
 
+  it('drops both priorities when it is full, in the ratio of its deliveries', async (t) => {
+    const s = new Scene(t)
+    s.queue('q', { ...QUORUM, 'x-max-length': 4 })
+    for (const body of 'a5b6c789') await s.send('q', body)
+    // RabbitMQ 4.2.5 keeps the same
+    assert.equal(await s.bodies('q'), '89bc')
+  })
+
   it('is in use while a message is unacknowledged, unlike a classic one', async (t) => {
     const s = new Scene(t)
     const queues = [
@@ -318,6 +327,26 @@ describe('a message that a consumer of JMS gives up', () => {
     assert.deepEqual([own.delivered, await s.bodies(DLQ)], [30, 'a'])
   })
 
+  it('follows a chain of dead-letter queues, and is kept there with a time to live of its own', async (t) => {
+    const s = new Scene(t)
+    s.policy('a', { 'jms-dead-letter-queue': 'work', 'message-ttl': 5 }, { pattern: '^delay' })
+    s.policy('b', { 'jms-dead-letter-queue': 'dead', 'message-ttl': 5 }, { pattern: '^work' })
+    await s.send(s.queue('delay').name, 'a').then(() => s.pass(100))
+    assert.equal(await s.bodies('dead'), 'a')
+    await s.send('dead', 'b', 60_000)
+    await s.failing(s.queue('dead'), (delivery) => delivery.reject())
+    assert.equal(await s.bodies(DLQ), 'ab')
+  })
+
+  it('is safe from a lower policy that names other dead-letter queues', async (t) => {
+    const s = new Scene(t)
+    s.policy('all', { 'jms-dead-letter-queue': 'DLQ.{queue}', 'max-length': 2 })
+    s.policy('w', { 'jms-dead-letter-queue': 'dead' }, { pattern: '^w', priority: 5 })
+    await s.failing(s.queue('w'), (delivery) => delivery.reject())
+    await s.send('w', 'abcde')
+    assert.equal(await s.bodies('dead'), 'abcde')
+  })
+
   it('finds a dead-letter queue of the default type, which workers can declare', async (t) => {
     const s = new Scene(t)
     s.hosts.put('/', { defaultQueueType: 'quorum' })
@@ -372,6 +401,9 @@ describe('feature level 12', () => {
       s.policy('p', { 'jms-delivery-limit': 5, [key]: 1 })
       assert.throws(changes, /would begin to apply to queue 'q'/)
     }
+    s.policy('low', { 'max-length': 1, overflow: 'reject-publish' }, { priority: -1 })
+    s.policy('p', { 'jms-delivery-limit': 5, 'max-length': 1 })
+    assert.throws(changes, /would begin to apply to queue 'q'/)
     s.host.queues.purge('q', OPERATOR)
     assert.equal(changes().length, 1)
   })

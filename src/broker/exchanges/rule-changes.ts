@@ -1,6 +1,7 @@
 // What the feature `queue-rules` changes for existing queues, for the dry run of an upgrade.
 import { MqError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
+import { mayOverflow } from '../queues/delivery/expiry.ts'
 import type { Queue } from '../queues/model/queue.ts'
 import { titleOf } from './model/host-error.ts'
 import { textOf } from './model/table.ts'
@@ -21,8 +22,7 @@ export function* findingRuleChanges(hosts: readonly VirtualHost[]): Steps<string
     for (const queue of queues.all()) {
       const [before, after] = [state.rules.rulesOf(queue, false), state.rules.rulesOf(queue, true)]
       const changes = changesOf(queue, before, after)
-      if (hasMessages(queue) && LIMITS.some((limit) => after[limit] < before[limit]))
-        throw lossIn(queue, after)
+      if (hasMessages(queue) && mayDropMore(before, after)) throw lossIn(queue, after)
       yield
       if (changes.length === 0) continue
       const line = `${titleOf('queue', queue.name, name)}: ${changes.join('; ')}.`
@@ -38,10 +38,14 @@ function hasMessages(queue: Queue): boolean {
   return queue.lists().some(({ count }) => count > 0)
 }
 
+function mayDropMore(before: EffectiveRules, after: EffectiveRules): boolean {
+  return LIMITS.some((limit) => after[limit] < before[limit]) || (mayOverflow(after) && !mayOverflow(before))
+}
+
 function lossIn({ name, shape }: Queue, { policies }: EffectiveRules): MqError {
   return new MqError(
     'refused',
-    `the policy ${textOf(policies.definition)} would begin to apply to ${titleOf('queue', name, shape.space)}, and could drop its messages. Set its apply-to to classic_queues, or empty the queue`,
+    `the policy ${textOf(policies.definition)} would begin to apply to ${titleOf('queue', name, shape.space)}, and could drop its messages. Set its apply-to to classic_queues, also in amqpDefinitionsFile if that has the policy, or empty the queue`,
   )
 }
 

@@ -20,6 +20,7 @@ export interface JmsRules {
   /** Whether a client of JMS or STOMP has created it. */
   readonly isJmsQueue: boolean
   readonly isSubscription: boolean
+  readonly isDeadLetterQueue: boolean
   readonly dropsExpired: boolean
   /** Can have the placeholder. Undefined: dead messages are dropped. */
   readonly deadLetterQueue: string | undefined
@@ -35,7 +36,7 @@ export interface RuleContext {
   readonly allowsNewRules: boolean
   /** See `HostSettings`. */
   readonly lacksDeliveryLimit?: boolean
-  /** See `fitsDeadLetterRule`. Such a queue has no delivery limit, and drops what expires in it. */
+  /** See `fitsDeadLetterRule`. Such a queue has no delivery limit, and drops the dead letters that expire in it. */
   readonly isDeadLetterQueue?: boolean
 }
 
@@ -48,7 +49,8 @@ export function jmsRulesOf(declaration: Declaration, settings: Table, context: R
   return {
     isJmsQueue,
     isSubscription: kind === 'subscription' || kind === 'shared',
-    dropsExpired: isDeadLetterQueue || (!declaration.isDurable && kind !== 'queue'),
+    isDeadLetterQueue,
+    dropsExpired: !declaration.isDurable && kind !== 'queue',
     deadLetterQueue: deadLetterRuleOf(
       isDeadLetterQueue || name === undefined ? DEFAULT_DEAD_LETTER_QUEUE : String(name),
       declaration,

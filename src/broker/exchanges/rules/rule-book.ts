@@ -5,7 +5,12 @@ import type { AppliedPolicies, ExchangeDefinition, HostSettings, Policy } from '
 import { NO_FIELDS } from '../model/table.ts'
 import { EffectiveRules } from './effective-rules.ts'
 import { inertSettings } from './inert-settings.ts'
-import { fitsDeadLetterRule, hasJmsSetting, type RuleContext } from './jms-rules.ts'
+import {
+  DEAD_LETTER_QUEUE_ARGUMENT,
+  fitsDeadLetterRule,
+  hasJmsSetting,
+  type RuleContext,
+} from './jms-rules.ts'
 import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
 import { merged } from './settings.ts'
@@ -25,8 +30,8 @@ export class RuleBook {
   /** By the names of the policy and the operator policy. */
   readonly #matches = new Map<string | undefined, Map<string | undefined, Match>>()
   #byExchange = new WeakMap<ExchangeDefinition, AppliedPolicies>()
-  /** The values of `jms-dead-letter-queue` in all policies. */
-  #deadLetterRules: string[] | undefined
+  /** The policies with `jms-dead-letter-queue`. */
+  #naming: Policy[] | undefined
 
   constructor(log: Logger, level: Pick<RuleContext, 'allowsNewRules'>, settingsOf: () => HostSettings) {
     this.lists = { policy: new PolicyList(log), operatorPolicy: new PolicyList(log) }
@@ -39,7 +44,7 @@ export class RuleBook {
   refresh(): void {
     this.#matches.clear()
     this.#byExchange = new WeakMap()
-    this.#deadLetterRules = undefined
+    this.#naming = undefined
   }
 
   hasKey(key: string): boolean {
@@ -62,12 +67,14 @@ export class RuleBook {
       if (settings.length > 0)
         this.#log.warn({ vhost: shape.space, queue: name, settings }, 'some queue settings have no effect')
     }
-    this.#deadLetterRules ??= [
-      ...new Set([...this.lists.policy.all()].flatMap((each) => deadLetterRuleIn(each) ?? [])),
-    ]
-    const named = allowsNewRules ? this.#deadLetterRules : []
-    return [rules.jms.deadLetterQueue, ...named].some((rule) => fitsDeadLetterRule(name, rule))
-      ? new EffectiveRules(declaration, match.applied, { ...context, isDeadLetterQueue: true })
+    const isNamed = allowsNewRules && this.#namersOf(name).length > 0
+    if (!isNamed && !fitsDeadLetterRule(name, rules.jms.deadLetterQueue)) return rules
+    if (!allowsNewRules || deadLetterRuleIn(match.applied) === undefined)
+      return new EffectiveRules(declaration, match.applied, { ...context, isDeadLetterQueue: true })
+    // its policy passes dead letters on. The argument only marks a queue that the broker has created
+    const { [DEAD_LETTER_QUEUE_ARGUMENT]: mark, ...others } = declaration.arguments
+    return mark === name
+      ? new EffectiveRules({ ...declaration, arguments: others }, match.applied, context)
       : rules
   }
 
@@ -80,14 +87,24 @@ export class RuleBook {
     return applied
   }
 
+  #namersOf(queue: string): Policy[] {
+    this.#naming ??= [...this.lists.policy.all()].filter((each) => deadLetterRuleIn(each) !== undefined)
+    return this.#naming.filter((each) => fitsDeadLetterRule(queue, deadLetterRuleIn(each)))
+  }
+
+  /** The limits of a policy that asks for dead letters must destroy neither its own, nor those of a higher one. */
+  #spares(policy: Policy, queue: string): boolean {
+    if (deadLetterRuleIn(policy) === undefined) return false
+    return this.#namersOf(queue).some((each) => each === policy || each.priority > policy.priority)
+  }
+
   #match(target: PolicyTarget, name: string, allowsNewRules = true): Match {
     const { operatorPolicy, policy } = this.lists
     const find = (list: PolicyList): Policy | undefined => {
       for (const each of list.matches(target, name)) {
         // in 0.12.0, a policy with a key of JMS matches no quorum queue
         if (!allowsNewRules && target === 'quorum' && hasJmsSetting(each.definition)) continue
-        // its limits would destroy the dead letters that it asks for
-        return allowsNewRules && target !== 'exchange' && namesQueue(each, name) ? undefined : each
+        return allowsNewRules && target !== 'exchange' && this.#spares(each, name) ? undefined : each
       }
       return undefined
     }
@@ -106,11 +123,8 @@ export class RuleBook {
   }
 }
 
-function deadLetterRuleIn({ definition: { 'jms-dead-letter-queue': rule } }: Policy): string | undefined {
+function deadLetterRuleIn({
+  definition: { 'jms-dead-letter-queue': rule },
+}: Pick<Policy, 'definition'>): string | undefined {
   return typeof rule === 'string' ? rule : undefined
-}
-
-function namesQueue(policy: Policy, name: string): boolean {
-  const rule = deadLetterRuleIn(policy)
-  return rule !== undefined && fitsDeadLetterRule(name, rule)
 }

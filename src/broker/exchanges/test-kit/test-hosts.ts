@@ -29,7 +29,7 @@ export const TEST_FORMAT: MessageFormat = {
   headAfter({ queue, reason }, message) {
     const { 'x-death': deaths, ...others } = TEST_FORMAT.headersOf(message)
     const headers = { ...others, 'x-death': [{ queue, reason }, ...(isList(deaths) ? deaths : [])] }
-    return Buffer.from(JSON.stringify({ headers }))
+    return Buffer.from(JSON.stringify({ ...TEST_FORMAT.propertiesOf(message), headers }))
   },
 }
 

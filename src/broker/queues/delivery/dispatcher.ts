@@ -73,7 +73,8 @@ export class Dispatcher {
 
   /** Whether the lists have all that must be remembered. */
   get mayClose(): boolean {
-    return this.unackedCount === 0 && !this.cursors.some(({ hasRequeued }) => hasRequeued)
+    const isInRatio = this.#overtakes > 0 && Number.isFinite(this.#parts.rulesOf(this.queue).overtakesMax)
+    return this.unackedCount === 0 && !isInRatio && !this.cursors.some(({ hasRequeued }) => hasRequeued)
   }
 
   get hasReaders(): boolean {
@@ -332,13 +333,17 @@ export class Dispatcher {
     lease.jmsDefaults = consumer?.jmsDefaults
     lease.group = group
     this.#deliveredCount++
-    this.#overtakes = cursor === this.cursors[0] ? this.#overtakes + 1 : 0
+    this.#countOvertake(cursor)
     this.queue.delivered++
     totals.delivered++
     if (lease.isRedelivered) totals.redelivered++
     if (consumer) this.consumers.rotate(consumer)
     const reader = consumer ?? this.takers.shift()
     reader?.deliver(message, lease)
+  }
+
+  #countOvertake(cursor: QueueCursor): void {
+    this.#overtakes = cursor === this.cursors[0] ? this.#overtakes + 1 : 0
   }
 
   #awaitMark(cursor: QueueCursor, id: number): false {
@@ -362,7 +367,10 @@ export class Dispatcher {
       next.head < end
         ? next
         : this.cursors.find(({ head }) => head < Math.min(end, this.#parts.journal.readableEnd))
-    return this.#killHead(earlier ?? next, 'overflow', nowMs)
+    const cursor = earlier ?? next
+    const isDropped = this.#killHead(cursor, 'overflow', nowMs)
+    if (isDropped) this.#countOvertake(cursor)
+    return isDropped
   }
 
   /** For `expired`, the head must be due. */

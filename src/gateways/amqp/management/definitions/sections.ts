@@ -234,8 +234,10 @@ function takePolicy(
   kind: 'policies' | 'operatorPolicies',
   value: JsonFields,
 ): void {
-  // an operator policy has no keys for exchanges
-  const isIdle = kind === 'operatorPolicies' && !value.has('apply-to')
+  // an operator policy has no keys for exchanges. One that 0.12.0 has imported stays as it is,
+  // or it could uncover another one, whose limits drop stored messages
+  const applies = host()[kind].find(fields.text('name'))?.applyTo === 'all'
+  const isIdle = kind === 'operatorPolicies' && !value.has('apply-to') && !applies
   if (isIdle) warn('it has no apply-to, so it matches no queue, as in RabbitMQ')
   const policy = { ...readPolicy(fields.text('name'), value), ...(isIdle && { applyTo: 'exchanges' }) }
   const entries = Object.entries(policy.definition)
