@@ -23,16 +23,9 @@ export function deadLetterQueueFor(
   reason: DeathReason,
 ): Queue | undefined {
   const { formats } = host.state.parts
-  const {
-    deadLetterQueue: rule,
-    dropsExpired,
-    isDeadLetterQueue,
-    isForAllDeaths,
-  } = host.queues.rulesOf(queue).jms
+  const { deadLetterQueue: rule, dropsExpired, isForAllDeaths } = host.queues.rulesOf(queue).jms
   if (rule === undefined || reason === 'overflow') return undefined
   if (reason === 'expired' && !isForAllDeaths && !isSentByJms(host, message)) return undefined
-  // only a policy for this queue can let a dead letter expire
-  if (reason === 'expired' && isDeadLetterQueue && message.ttlMs < 0) return undefined
   const format = formats.of(message.format)
   // Qpid JMS rejects the messages that expire in its buffer, by the clock of their sender
   const mayHaveExpired = reason === 'expired' || (reason === 'rejected' && message.ttlMs >= 0)

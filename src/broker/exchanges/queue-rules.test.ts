@@ -329,7 +329,7 @@ describe('a message that a consumer of JMS gives up', () => {
 
   it('follows a chain of dead-letter queues, and is kept there with a time to live of its own', async (t) => {
     const s = new Scene(t)
-    s.policy('a', { 'jms-dead-letter-queue': 'work', 'message-ttl': 5 }, { pattern: '^delay' })
+    s.policy('a', { 'jms-dead-letter-queue': 'work', 'message-ttl': 5 }, { pattern: '^delay', priority: 1 })
     s.policy('b', { 'jms-dead-letter-queue': 'dead', 'message-ttl': 5 }, { pattern: '^work' })
     await s.send(s.queue('delay').name, 'a').then(() => s.pass(100))
     assert.equal(await s.bodies('dead'), 'a')
@@ -338,13 +338,33 @@ describe('a message that a consumer of JMS gives up', () => {
     assert.equal(await s.bodies(DLQ), 'ab')
   })
 
-  it('is safe from a lower policy that names other dead-letter queues', async (t) => {
+  it('is safe from a policy for all queues that names other dead-letter queues', async (t) => {
     const s = new Scene(t)
-    s.policy('all', { 'jms-dead-letter-queue': 'DLQ.{queue}', 'max-length': 2 })
-    s.policy('w', { 'jms-dead-letter-queue': 'dead' }, { pattern: '^w', priority: 5 })
+    s.policy('z', { 'jms-dead-letter-queue': 'DLQ.{queue}', 'max-length': 2 })
+    s.policy('w', { 'jms-dead-letter-queue': 'dead' }, { pattern: '^w' })
     await s.failing(s.queue('w'), (delivery) => delivery.reject())
     await s.send('w', 'abcde')
     assert.equal(await s.bodies('dead'), 'abcde')
+  })
+
+  it('expires from a dead-letter queue into the shared one, unless its policy says to drop it', async (t) => {
+    const s = new Scene(t)
+    s.policy('a', { 'jms-dead-letter-queue': 'DLQ.{queue}' }, { pattern: '^.$' })
+    s.policy('kept', { 'message-ttl': 50 }, { pattern: 'DLQ.a' })
+    s.policy(
+      'dropped',
+      { 'message-ttl': 50, 'jms-dead-letter-queue': '', 'jms-delivery-limit': 1 },
+      { pattern: 'DLQ.b' },
+    )
+    for (const name of 'ab') {
+      await s.failing(s.queue(name), (delivery) => delivery.reject())
+      await s.send(name, name)
+    }
+    const { got } = await s.join(s.queue('DLQ.b'), { credit: 1 })
+    got[0]?.delivery.requeue()
+    assert.equal(await s.bodies('DLQ.b'), 'b')
+    await s.pass(100)
+    assert.deepEqual([await s.bodies(DLQ), await s.bodies('DLQ.b')], ['a', ''])
   })
 
   it('finds a dead-letter queue of the default type, which workers can declare', async (t) => {

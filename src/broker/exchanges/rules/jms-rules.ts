@@ -20,7 +20,6 @@ export interface JmsRules {
   /** Whether a client of JMS or STOMP has created it. */
   readonly isJmsQueue: boolean
   readonly isSubscription: boolean
-  readonly isDeadLetterQueue: boolean
   readonly dropsExpired: boolean
   /** Can have the placeholder. Undefined: dead messages are dropped. */
   readonly deadLetterQueue: string | undefined
@@ -36,7 +35,7 @@ export interface RuleContext {
   readonly allowsNewRules: boolean
   /** See `HostSettings`. */
   readonly lacksDeliveryLimit?: boolean
-  /** See `fitsDeadLetterRule`. Such a queue has no delivery limit, and drops the dead letters that expire in it. */
+  /** See `fitsDeadLetterRule`. Such a queue has no delivery limit, and passes what dies in it to the default one. */
   readonly isDeadLetterQueue?: boolean
 }
 
@@ -49,10 +48,9 @@ export function jmsRulesOf(declaration: Declaration, settings: Table, context: R
   return {
     isJmsQueue,
     isSubscription: kind === 'subscription' || kind === 'shared',
-    isDeadLetterQueue,
     dropsExpired: !declaration.isDurable && kind !== 'queue',
     deadLetterQueue: deadLetterRuleOf(
-      isDeadLetterQueue || name === undefined ? DEFAULT_DEAD_LETTER_QUEUE : String(name),
+      name === undefined || (isDeadLetterQueue && name !== '') ? DEFAULT_DEAD_LETTER_QUEUE : String(name),
       declaration,
     ),
     isForAllDeaths: isDeadLetterQueue || isJmsQueue || (name ?? limit) !== undefined,

@@ -1,4 +1,5 @@
 import type { Logger } from '../../../base/host.ts'
+import { NamePattern } from '../../../base/name-pattern.ts'
 import type { Queue, QueueShape } from '../../queues/model/queue.ts'
 import type { PolicyKind } from '../model/change.ts'
 import type { AppliedPolicies, ExchangeDefinition, HostSettings, Policy } from '../model/definitions.ts'
@@ -69,13 +70,13 @@ export class RuleBook {
     }
     const isNamed = allowsNewRules && this.#namersOf(name).length > 0
     if (!isNamed && !fitsDeadLetterRule(name, rules.jms.deadLetterQueue)) return rules
-    if (!allowsNewRules || deadLetterRuleIn(match.applied) === undefined)
-      return new EffectiveRules(declaration, match.applied, { ...context, isDeadLetterQueue: true })
-    // its policy passes dead letters on. The argument only marks a queue that the broker has created
+    const ownRule = allowsNewRules ? deadLetterRuleIn(match.applied) : undefined
+    // that argument only marks a queue that the broker has created
     const { [DEAD_LETTER_QUEUE_ARGUMENT]: mark, ...others } = declaration.arguments
-    return mark === name
-      ? new EffectiveRules({ ...declaration, arguments: others }, match.applied, context)
-      : rules
+    const unmarked =
+      ownRule !== undefined && mark === name ? { ...declaration, arguments: others } : declaration
+    // with a further dead-letter queue, its limits drop nothing
+    return new EffectiveRules(unmarked, match.applied, { ...context, isDeadLetterQueue: !ownRule })
   }
 
   policiesOf(exchange: ExchangeDefinition): AppliedPolicies {
@@ -92,10 +93,13 @@ export class RuleBook {
     return this.#naming.filter((each) => fitsDeadLetterRule(queue, deadLetterRuleIn(each)))
   }
 
-  /** The limits of a policy that asks for dead letters must destroy neither its own, nor those of a higher one. */
+  /** A policy that asks for dead letters must not destroy its own. One for all queues must not destroy those of others either. */
   #spares(policy: Policy, queue: string): boolean {
     if (deadLetterRuleIn(policy) === undefined) return false
-    return this.#namersOf(queue).some((each) => each === policy || each.priority > policy.priority)
+    return this.#namersOf(queue).some(
+      (each) =>
+        each === policy || (each.priority >= policy.priority && new NamePattern(policy.pattern).search('\0')),
+    )
   }
 
   #match(target: PolicyTarget, name: string, allowsNewRules = true): Match {
