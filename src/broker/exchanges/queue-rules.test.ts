@@ -367,6 +367,18 @@ describe('a message that a consumer of JMS gives up', () => {
     assert.deepEqual([await s.bodies(DLQ), await s.bodies('DLQ.b')], ['a', ''])
   })
 
+  it('waits while its dead-letter queue is full, if the policy that names that queue refuses', async (t) => {
+    const s = new Scene(t)
+    s.policy('p', { 'jms-dead-letter-queue': 'dead', overflow: 'reject-publish' })
+    s.policy('cap', { 'max-length': 2 }, { pattern: '^dead' }, s.host.operatorPolicies)
+    await s.failing(s.queue('q'), (delivery) => delivery.reject())
+    await s.send('q', 'abcde')
+    assert.deepEqual(
+      [await s.bodies('dead'), s.host.queues.statusOf(s.queue('q')).deadLettersHeld],
+      ['ab', 3],
+    )
+  })
+
   it('finds a dead-letter queue of the default type, which workers can declare', async (t) => {
     const s = new Scene(t)
     s.hosts.put('/', { defaultQueueType: 'quorum' })

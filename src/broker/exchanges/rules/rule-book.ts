@@ -3,7 +3,7 @@ import { NamePattern } from '../../../base/name-pattern.ts'
 import type { Queue, QueueShape } from '../../queues/model/queue.ts'
 import type { PolicyKind } from '../model/change.ts'
 import type { AppliedPolicies, ExchangeDefinition, HostSettings, Policy } from '../model/definitions.ts'
-import { NO_FIELDS } from '../model/table.ts'
+import { NO_FIELDS, type Table } from '../model/table.ts'
 import { EffectiveRules } from './effective-rules.ts'
 import { inertSettings } from './inert-settings.ts'
 import {
@@ -15,6 +15,8 @@ import {
 import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
 import { merged } from './settings.ts'
+
+const LIMIT_KEY = /^(message-ttl|expires|max-length.*|.*delivery-limit|jms-dead-letter-queue)$/
 
 interface Match {
   readonly applied: AppliedPolicies
@@ -108,20 +110,26 @@ export class RuleBook {
       for (const each of list.matches(target, name)) {
         // in 0.12.0, a policy with a key of JMS matches no quorum queue
         if (!allowsNewRules && target === 'quorum' && hasJmsSetting(each.definition)) continue
-        return allowsNewRules && target !== 'exchange' && this.#spares(each, name) ? undefined : each
+        return each
       }
       return undefined
     }
     const [user, operator] = [find(policy), find(operatorPolicy)]
-    const matches = this.#matches.get(user?.name) ?? new Map<string | undefined, Match>()
+    const isSpared = user && allowsNewRules && target !== 'exchange' && this.#spares(user, name)
+    // no name of a policy is so long
+    const key = isSpared ? user.name.padEnd(256, '\0') : user?.name
+    const matches = this.#matches.get(key) ?? new Map<string | undefined, Match>()
     let match = matches.get(operator?.name)
     if (!match) {
-      const definition = merged(user?.definition ?? NO_FIELDS, operator?.definition ?? NO_FIELDS)
+      const definition = merged(
+        isSpared ? withoutLimits(user.definition) : (user?.definition ?? NO_FIELDS),
+        operator?.definition ?? NO_FIELDS,
+      )
       match = {
         applied: { policy: user?.name, operatorPolicy: operator?.name, definition },
         rules: [new WeakMap(), new WeakMap()],
       }
-      this.#matches.set(user?.name, matches.set(operator?.name, match))
+      this.#matches.set(key, matches.set(operator?.name, match))
     }
     return match
   }
@@ -131,4 +139,9 @@ function deadLetterRuleIn({
   definition: { 'jms-dead-letter-queue': rule },
 }: Pick<Policy, 'definition'>): string | undefined {
   return typeof rule === 'string' ? rule : undefined
+}
+
+/** The other keys stay. Without `overflow` or a dead-letter exchange, the limit of an operator policy would drop messages. */
+function withoutLimits(definition: Table): Table {
+  return Object.fromEntries(Object.entries(definition).filter(([key]) => !LIMIT_KEY.test(key)))
 }
