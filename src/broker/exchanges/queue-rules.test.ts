@@ -379,6 +379,15 @@ describe('a message that a consumer of JMS gives up', () => {
     )
   })
 
+  it('follows the policy for all queues out of a queue that another policy names', async (t) => {
+    const s = new Scene(t)
+    s.policy('all', { 'jms-dead-letter-queue': 'dead', 'jms-delivery-limit': 2 })
+    s.policy('delay', { 'jms-dead-letter-queue': 'orders' }, { pattern: '^delay', priority: 5 })
+    await s.failing(s.queue('orders'), (delivery) => delivery.requeue())
+    await s.send('orders', 'a')
+    assert.deepEqual([s.queue('orders').delivered, await s.bodies('dead')], [2, 'a'])
+  })
+
   it('finds a dead-letter queue of the default type, which workers can declare', async (t) => {
     const s = new Scene(t)
     s.hosts.put('/', { defaultQueueType: 'quorum' })

@@ -16,7 +16,9 @@ import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
 import { merged } from './settings.ts'
 
-const LIMIT_KEY = /^(message-ttl|expires|max-length.*|.*delivery-limit|jms-dead-letter-queue)$/
+/** Keys of a policy. Without `overflow` or a dead-letter exchange, the limit of an operator policy would drop messages. */
+const LIMITS = /^(message-ttl|expires|max-length.*)$/
+const LIMITS_AND_RULE = /^(message-ttl|expires|max-length.*|.*delivery-limit|jms-dead-letter-queue)$/
 
 interface Match {
   readonly applied: AppliedPolicies
@@ -96,12 +98,13 @@ export class RuleBook {
   }
 
   /** A policy that asks for dead letters must not destroy its own. One for all queues must not destroy those of others either. */
-  #spares(policy: Policy, queue: string): boolean {
-    if (deadLetterRuleIn(policy) === undefined) return false
-    return this.#namersOf(queue).some(
-      (each) =>
-        each === policy || (each.priority >= policy.priority && new NamePattern(policy.pattern).search('\0')),
-    )
+  #omittedKeys(policy: Policy, queue: string): RegExp | undefined {
+    const rule = deadLetterRuleIn(policy)
+    if (rule === undefined) return undefined
+    if (fitsDeadLetterRule(queue, rule)) return LIMITS_AND_RULE
+    const isNamed = this.#namersOf(queue).some(({ priority }) => priority >= policy.priority)
+    if (!isNamed || !new NamePattern(policy.pattern).search('\0')) return undefined
+    return rule === '' ? LIMITS_AND_RULE : LIMITS
   }
 
   #match(target: PolicyTarget, name: string, allowsNewRules = true): Match {
@@ -115,14 +118,14 @@ export class RuleBook {
       return undefined
     }
     const [user, operator] = [find(policy), find(operatorPolicy)]
-    const isSpared = user && allowsNewRules && target !== 'exchange' && this.#spares(user, name)
-    // no name of a policy is so long
-    const key = isSpared ? user.name.padEnd(256, '\0') : user?.name
+    const omitted =
+      user && allowsNewRules && target !== 'exchange' ? this.#omittedKeys(user, name) : undefined
+    const key = user && `${omitted?.source}:${user.name}`
     const matches = this.#matches.get(key) ?? new Map<string | undefined, Match>()
     let match = matches.get(operator?.name)
     if (!match) {
       const definition = merged(
-        isSpared ? withoutLimits(user.definition) : (user?.definition ?? NO_FIELDS),
+        without(user?.definition ?? NO_FIELDS, omitted),
         operator?.definition ?? NO_FIELDS,
       )
       match = {
@@ -141,7 +144,6 @@ function deadLetterRuleIn({
   return typeof rule === 'string' ? rule : undefined
 }
 
-/** The other keys stay. Without `overflow` or a dead-letter exchange, the limit of an operator policy would drop messages. */
-function withoutLimits(definition: Table): Table {
-  return Object.fromEntries(Object.entries(definition).filter(([key]) => !LIMIT_KEY.test(key)))
+function without(definition: Table, keys: RegExp | undefined): Table {
+  return Object.fromEntries(Object.entries(definition).filter(([key]) => !keys?.test(key)))
 }
