@@ -86,12 +86,12 @@ export class TopicBridge implements HostExtension {
   }
 
   get mark(): StoreMark {
-    return { heldCount: this.access.held.openCount, lastTicket: this.delays.tickets.last }
+    return { heldCount: this.access.held.openCount, lastTicket: this.delays.sends.tickets.last }
   }
 
   takeBack({ heldCount, lastTicket }: StoreMark): void {
     this.access.held.takeBack(heldCount)
-    this.delays.tickets.takeBack(lastTicket)
+    this.delays.sends.tickets.takeBack(lastTicket)
   }
 
   deliver(route: Route): void {

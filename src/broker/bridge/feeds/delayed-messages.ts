@@ -16,7 +16,6 @@ import { DUE_PREFIX, dueTopicOf, FOR_EVER } from '../topics/host-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import { DelayedSends } from './delayed-sends.ts'
 import type { Feeds } from './feeds.ts'
-import type { SendTickets } from './send-tickets.ts'
 
 const DELAY_HEADER = 'x-delay'
 
@@ -52,10 +51,6 @@ export class DelayedMessages {
     this.#access = access
     this.#feeds = feeds
     this.sends = new DelayedSends(access.parts)
-  }
-
-  get tickets(): SendTickets {
-    return this.sends.tickets
   }
 
   /** Whether messages may be waiting. It uses a replicated table, so it works in any role. */
@@ -125,7 +120,7 @@ export class DelayedMessages {
 
   serving(): void {
     const { hosts, topics } = this.#access.parts
-    this.tickets.beginTerm()
+    this.sends.tickets.beginTerm()
     for (const { exchanges, name } of hosts.all())
       for (const exchange of exchanges.all())
         if (hasDueTopic(exchange) && topics.get(dueTopicOf(name, exchange.name))) this.#open(name, exchange)

@@ -1,6 +1,8 @@
 import { DEFAULT_PRIORITY } from '../../../protocol/jms/content.ts'
+import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import type { QueueRules } from '../../queues/model/queue-rules.ts'
 import type { AppliedPolicies, QueueType } from '../model/definitions.ts'
+import { DEFAULT_FORMAT } from '../model/message-format.ts'
 import type { Table, Value } from '../model/table.ts'
 import { type JmsRules, jmsRulesOf, type RuleContext } from './jms-rules.ts'
 import type { Declaration } from './queue-arguments.ts'
@@ -35,8 +37,6 @@ export class EffectiveRules implements QueueRules {
   readonly hasOwnReturnsMax: boolean
   readonly requeuesAtBack: boolean
   readonly hasDeadLetters: boolean
-  /** `deadLetterQueueFor` keeps those that a client of JMS has sent. */
-  readonly reportsExpired: boolean
   /** Whether a dead letter waits until it has destinations, and all of them take it. */
   readonly holdsDeadLetters: boolean
   readonly jms: JmsRules
@@ -44,6 +44,7 @@ export class EffectiveRules implements QueueRules {
   /** Arguments and policies together, by policy key. */
   readonly settings: Table
   readonly #isQuorum: boolean
+  readonly #allowsNewRules: boolean
   /** A JMS queue stores its messages by priority in any case, so that a policy can reorder its backlog. */
   readonly #levels: 'jms' | QueueType
   readonly #priorityMax: number
@@ -54,6 +55,7 @@ export class EffectiveRules implements QueueRules {
     const jms = jmsRulesOf(declaration, settings, context)
     this.jms = jms
     this.#isQuorum = isQuorum
+    this.#allowsNewRules = context.allowsNewRules
     this.#levels = jms.isJmsQueue || jms.hasPriorities ? 'jms' : declaration.type
     this.#priorityMax = limitOf(settings['max-priority'] ?? (this.#levels === 'jms' ? JMS_PRIORITY_MAX : 0))
     const hasPriorities = jms.hasPriorities || 'max-priority' in settings
@@ -80,7 +82,6 @@ export class EffectiveRules implements QueueRules {
     this.hasDeadLetters =
       settings['dead-letter-exchange'] !== undefined ||
       (jms.isForAllDeaths && jms.deadLetterQueue !== undefined)
-    this.reportsExpired = context.allowsNewRules
     this.holdsDeadLetters =
       this.hasDeadLetters &&
       settings['dead-letter-strategy'] === 'at-least-once' &&
@@ -92,6 +93,11 @@ export class EffectiveRules implements QueueRules {
     return this.#levels === 'quorum'
       ? Number(priority >= QUORUM.highFrom)
       : Math.min(priority, this.#priorityMax)
+  }
+
+  /** `deadLetterQueueFor` keeps those that a client of JMS has sent with a time to live. */
+  reportsExpired({ format, ttlMs }: QueueMessage): boolean {
+    return this.#allowsNewRules && ttlMs >= 0 && format !== DEFAULT_FORMAT
   }
 
   /** Describes the settings that have no effect in this combination, as in RabbitMQ. */

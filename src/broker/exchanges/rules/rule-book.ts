@@ -1,9 +1,9 @@
 import type { Logger } from '../../../base/host.ts'
-import { NamePattern } from '../../../base/name-pattern.ts'
 import type { Queue, QueueShape } from '../../queues/model/queue.ts'
 import type { PolicyKind } from '../model/change.ts'
 import type { AppliedPolicies, ExchangeDefinition, HostSettings, Policy } from '../model/definitions.ts'
 import { NO_FIELDS, type Table } from '../model/table.ts'
+import { DeadLetterPolicies, deadLetterRuleIn } from './dead-letter-policies.ts'
 import { EffectiveRules } from './effective-rules.ts'
 import { inertSettings } from './inert-settings.ts'
 import {
@@ -15,10 +15,6 @@ import {
 import { PolicyList, type PolicyTarget } from './policy-list.ts'
 import { declarationOf } from './queue-arguments.ts'
 import { merged } from './settings.ts'
-
-/** Keys of a policy. Without `overflow` or a dead-letter exchange, the limit of an operator policy would drop messages. */
-const LIMITS = /^(message-ttl|expires|max-length.*)$/
-const LIMITS_AND_RULE = /^(message-ttl|expires|max-length.*|.*delivery-limit|jms-dead-letter-queue)$/
 
 interface Match {
   readonly applied: AppliedPolicies
@@ -35,8 +31,7 @@ export class RuleBook {
   /** By the names of the policy and the operator policy. */
   readonly #matches = new Map<string | undefined, Map<string | undefined, Match>>()
   #byExchange = new WeakMap<ExchangeDefinition, AppliedPolicies>()
-  /** The policies with `jms-dead-letter-queue`. */
-  #naming: Policy[] | undefined
+  #deadLetterPolicies: DeadLetterPolicies | undefined
 
   constructor(log: Logger, level: Pick<RuleContext, 'allowsNewRules'>, settingsOf: () => HostSettings) {
     this.lists = { policy: new PolicyList(log), operatorPolicy: new PolicyList(log) }
@@ -49,7 +44,7 @@ export class RuleBook {
   refresh(): void {
     this.#matches.clear()
     this.#byExchange = new WeakMap()
-    this.#naming = undefined
+    this.#deadLetterPolicies = undefined
   }
 
   hasKey(key: string): boolean {
@@ -72,7 +67,7 @@ export class RuleBook {
       if (settings.length > 0)
         this.#log.warn({ vhost: shape.space, queue: name, settings }, 'some queue settings have no effect')
     }
-    const isNamed = allowsNewRules && this.#namersOf(name).length > 0
+    const isNamed = allowsNewRules && this.#deadLetters.names(name)
     if (!isNamed && !fitsDeadLetterRule(name, rules.jms.deadLetterQueue)) return rules
     const ownRule = allowsNewRules ? deadLetterRuleIn(match.applied) : undefined
     // that argument only marks a queue that the broker has created
@@ -92,34 +87,23 @@ export class RuleBook {
     return applied
   }
 
-  #namersOf(queue: string): Policy[] {
-    this.#naming ??= [...this.lists.policy.all()].filter((each) => deadLetterRuleIn(each) !== undefined)
-    return this.#naming.filter((each) => fitsDeadLetterRule(queue, deadLetterRuleIn(each)))
-  }
-
-  /** A policy that asks for dead letters must not destroy its own. One for all queues must not destroy those of others either. */
-  #omittedKeys(policy: Policy, queue: string): RegExp | undefined {
-    const rule = deadLetterRuleIn(policy)
-    if (rule === undefined) return undefined
-    if (fitsDeadLetterRule(queue, rule)) return LIMITS_AND_RULE
-    const isNamed = this.#namersOf(queue).some(({ priority }) => priority >= policy.priority)
-    if (!isNamed || !new NamePattern(policy.pattern).search('\0')) return undefined
-    return rule === '' ? LIMITS_AND_RULE : LIMITS
+  get #deadLetters(): DeadLetterPolicies {
+    this.#deadLetterPolicies ??= new DeadLetterPolicies(this.lists.policy.all())
+    return this.#deadLetterPolicies
   }
 
   #match(target: PolicyTarget, name: string, allowsNewRules = true): Match {
     const { operatorPolicy, policy } = this.lists
+    // in 0.12.0, a policy with a key of JMS matches no quorum queue
+    const skipsJms = !allowsNewRules && target === 'quorum'
     const find = (list: PolicyList): Policy | undefined => {
-      for (const each of list.matches(target, name)) {
-        // in 0.12.0, a policy with a key of JMS matches no quorum queue
-        if (!allowsNewRules && target === 'quorum' && hasJmsSetting(each.definition)) continue
-        return each
-      }
+      for (const each of list.matches(target, name))
+        if (!(skipsJms && hasJmsSetting(each.definition))) return each
       return undefined
     }
     const [user, operator] = [find(policy), find(operatorPolicy)]
     const omitted =
-      user && allowsNewRules && target !== 'exchange' ? this.#omittedKeys(user, name) : undefined
+      user && allowsNewRules && target !== 'exchange' ? this.#deadLetters.omittedKeys(user, name) : undefined
     const key = user && `${omitted?.source}:${user.name}`
     const matches = this.#matches.get(key) ?? new Map<string | undefined, Match>()
     let match = matches.get(operator?.name)
@@ -136,12 +120,6 @@ export class RuleBook {
     }
     return match
   }
-}
-
-function deadLetterRuleIn({
-  definition: { 'jms-dead-letter-queue': rule },
-}: Pick<Policy, 'definition'>): string | undefined {
-  return typeof rule === 'string' ? rule : undefined
 }
 
 function without(definition: Table, keys: RegExp | undefined): Table {

@@ -55,10 +55,11 @@ export class Removals {
   /** @param message given if it was just read */
   kill(lease: Lease, reason: DeathReason, message?: QueueMessage): void {
     const { agenda, totals } = this.#parts
+    const death = { lease, reason }
     totals.deaths[reason]++
-    if (!this.#needsLetter({ lease, reason }, message)) this.remove(lease)
-    else if (message) this.#publish({ lease, reason }, message)
-    else if (this.#due.push({ lease, reason }) === 1) agenda.wake(this.#queue)
+    if (!this.#needsLetter(death, message)) this.remove(lease)
+    else if (message) this.#publish(death, message)
+    else if (this.#due.push(death) === 1) agenda.wake(this.#queue)
   }
 
   /** Publishes the next dead letter that is due. @returns false if it must wait */
@@ -72,23 +73,20 @@ export class Removals {
     }
     if (death.isHeld) this.#countHeld(death.lease, -1)
     if (message === 'lost') this.lose(death.lease)
-    else this.#publish(death, message)
+    else if (this.#needsLetter(death, message)) this.#publish(death, message)
+    else this.remove(death.lease)
     return true
   }
 
   #needsLetter({ lease, reason }: Death, message: QueueMessage | undefined): boolean {
-    const { hasDeadLetters, reportsExpired } = this.#parts.rulesOf(this.#queue)
-    if (hasDeadLetters || lease.jmsDefaults) return true
-    return reportsExpired === true && reason === 'expired' && (message?.ttlMs ?? -1) >= 0
+    const rules = this.#parts.rulesOf(this.#queue)
+    if (rules.hasDeadLetters || lease.jmsDefaults) return true
+    return reason === 'expired' && message !== undefined && rules.reportsExpired?.(message) === true
   }
 
   #publish({ lease, reason }: Death, message: QueueMessage): void {
     const { deadLetter, scope, source } = this.#parts
-    if (
-      !this.#needsLetter({ lease, reason }, message) ||
-      deadLetter(this.#queue, message, { reason, cause: lease.cause })
-    )
-      this.remove(lease)
+    if (deadLetter(this.#queue, message, { reason, cause: lease.cause })) this.remove(lease)
     else {
       this.#countHeld(lease, 1)
       // each attempt reads all of them

@@ -42,8 +42,8 @@ export interface QueueRules {
   readonly requeuesAtBack?: boolean
   /** Whether messages that die are passed to `QueueOwner.deadLetter`. */
   readonly hasDeadLetters: boolean
-  /** Whether that holds in any case for a message that expires, and has a time to live of its own. */
-  readonly reportsExpired?: boolean
+  /** Whether that holds in any case for this message, which has expired. */
+  reportsExpired?(message: QueueMessage): boolean
 }
 
 export const PLAIN_RULES: QueueRules = {

@@ -5,7 +5,7 @@ import { Refusal } from '../../jms/model/refusal.ts'
 import { D } from '../codec/descriptors.ts'
 import { T } from '../codec/type-codes.ts'
 import type { Writer } from '../codec/writer.ts'
-import { addressOf, destinationOf, KIND_CAPABILITIES, strictAddressOf } from '../message/addresses.ts'
+import { addressOf, destinationOf, KIND_CAPABILITIES, rabbitAddressOf } from '../message/addresses.ts'
 import { type Attach, type Terminus, VOLATILE_QUEUE } from './attach.ts'
 import type { Channel } from './channel.ts'
 import { writeError } from './conditions.ts'
@@ -146,7 +146,7 @@ export abstract class Link {
     this.#dynamic = destination
     this.terminus = {
       ...terminus,
-      address: (isRabbitAddress ? strictAddressOf : addressOf)(destination),
+      address: (isRabbitAddress ? rabbitAddressOf : addressOf)(destination),
       capabilities: [isRabbitAddress ? VOLATILE_QUEUE : `temporary-${isTopic ? 'topic' : 'queue'}`],
     }
     return { ...destination, isRabbitAddress }

@@ -16,7 +16,7 @@ import type { Receipt } from './receipts.ts'
 export class ProducerLink extends IncomingLink {
   #incoming = new IncomingMessage(undefined, this)
   /** Set if its address has RabbitMQ's form. */
-  #strict: Address | undefined
+  #rabbitAddress: Address | undefined
 
   note(request: string): void {
     this.channel.container.note(request)
@@ -39,7 +39,7 @@ export class ProducerLink extends IncomingLink {
     if (!this.terminus) throw new Violation('invalid-field', 'a sending link needs a target')
     const destination = this.resolve(this.terminus)
     if (!destination) return
-    if (destination.isRabbitAddress) this.#strict = destination
+    if (destination.isRabbitAddress) this.#rabbitAddress = destination
     const missing = this.#missing()
     if (missing) throw new Violation('not-found', `no ${missing}`)
     this.client.destinations.admitSend(destination)
@@ -70,9 +70,9 @@ export class ProducerLink extends IncomingLink {
     }
   }
 
-  /** Names the queue or the exchange of a strict address, if it does not exist. */
+  /** Names the queue or the exchange of an address in RabbitMQ's form, if it does not exist. */
   #missing(): string | undefined {
-    const address = this.#strict
+    const address = this.#rabbitAddress
     if (!address) return undefined
     const { host } = this.client
     if (lacksQueue(this.client, address)) return titleOf('queue', keyOf(address), host.name)

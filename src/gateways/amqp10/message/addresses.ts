@@ -15,7 +15,7 @@ export function destinationOf(given: string, kindCode: number): Address {
 }
 
 /** RabbitMQ's form, which any destination has. */
-export function strictAddressOf(destination: Destination): string {
+export function rabbitAddressOf(destination: Destination): string {
   const [exchange, name] = [exchangeOf(destination), keyOf(destination)]
   return pathOf(exchange === '' ? { kind: 'queue', name } : { kind: 'exchange', exchange, name })
 }
@@ -25,7 +25,7 @@ export function addressOf(destination: Destination): string {
   const { kind, name } = destination
   if (kind === 'exchange') return pathOf(destination)
   if (kind !== 'queue' && kind !== 'topic') return SCHEMES[kindCodeOf(destination)] + name
-  return !name.includes('/') || destinationOf(name, 0).name === name ? name : strictAddressOf(destination)
+  return !name.includes('/') || destinationOf(name, 0).name === name ? name : rabbitAddressOf(destination)
 }
 
 export function kindCodeOf({ kind }: Destination): number {

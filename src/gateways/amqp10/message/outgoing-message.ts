@@ -11,7 +11,7 @@ import { NO_ITEMS, Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { readValue, writeEntries, writeValue } from '../codec/values.ts'
 import type { Writer } from '../codec/writer.ts'
-import { addressOf, destinationOf, kindCodeOf, strictAddressOf } from './addresses.ts'
+import { addressOf, destinationOf, kindCodeOf, rabbitAddressOf } from './addresses.ts'
 import { writeId } from './ids.ts'
 import {
   BODY_KIND,
@@ -78,7 +78,7 @@ export function writeConverted(
   const application = isRabbitAddress ? writeHeaders(writer, head.properties) : head.properties
   if (isRabbitAddress) writeRoute(writer, message)
   writeId(writer.end().list(D.properties), head.messageId ?? fallbackIdOf(message))
-  writeProperties(writer, { head, body }, dispatch, isRabbitAddress ? strictAddressOf : addressOf)
+  writeProperties(writer, { head, body }, dispatch, isRabbitAddress ? rabbitAddressOf : addressOf)
   if (application.size > 0) writeEntries(writer.map(D.applicationProperties), application).end()
   return writeBody(writer, isRabbitAddress && body.kind === 'text' ? { ...body, kind: 'bytes' } : body)
 }

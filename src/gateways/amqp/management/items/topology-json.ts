@@ -1,5 +1,4 @@
 // RabbitMQ's JSON for virtual hosts and their content. The API and definitions have the same fields.
-import { QUEUE_RULES } from '../../../../base/release.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import {
   type Binding,
@@ -41,13 +40,13 @@ export function readHost(fields: JsonFields): Partial<HostSettings> {
 
 /** Leaves out the flags that the broker cannot store yet, so that the rest of a request works during an upgrade. */
 export function storable(
-  { store }: Broker,
+  { queues }: Broker,
   settings: Partial<HostSettings>,
   warn: (what: string) => void,
 ): Partial<HostSettings> {
   const { isProtected, isTraced, ...others } = settings
   if (isTraced) warn('tracing')
-  if (store.features.allows(QUEUE_RULES)) return settings
+  if (queues.allowsNewRules) return settings
   if (isProtected) warn('protected_from_deletion before ternmq cluster upgrade')
   return others
 }
