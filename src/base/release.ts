@@ -10,6 +10,7 @@ export const CATALOGUE: Feature = { name: 'catalogue', level: 7 }
 export const CONSUMER_PROTOCOL: Feature = { name: 'consumer-protocol', level: 8 }
 export const SHARE_GROUPS: Feature = { name: 'share-groups', level: 8 }
 export const QUEUE_RULES: Feature = { name: 'queue-rules', level: 12 }
+export const TOPIC_RULES: Feature = { name: 'topic-rules', level: 12 }
 
 /** What a program supports. Replicas send it in their handshake. */
 export interface Release {
@@ -43,6 +44,7 @@ export const RELEASE: Release = {
     'temporary-names',
     'tiered',
     'time-type-ranges',
+    'topic-rules',
     'undecided-runs',
     'whole-batches',
   ],
