@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import type { Metric } from '../base/metric.ts'
-import { QUEUE_RULES } from '../base/release.ts'
+import { QUEUE_RULES, TOPIC_RULES } from '../base/release.ts'
 import { SparseLog } from '../base/sparse-log.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { Arrivals } from '../store/consume-queue/arrivals.ts'
@@ -222,7 +222,9 @@ export class Broker extends Lifecycle {
     this.producers = new Producers({ ...base, storeHost: () => this.sender.storeHost })
     this.retained = new RetainedRecords({ ...base, log: new SparseLog(log, clock) })
     const { retained, producers, stats } = this
-    this.topicRetention = new TopicRetention({ topics, policies, starts: retained.starts })
+    this.topicRetention = new TopicRetention({ store, topics, policies, starts: retained.starts })
+    // the catalogue can bring them from a group with a higher level
+    policies.useRules = () => store.features.allows(TOPIC_RULES) && store.features.use(TOPIC_RULES)
     this.views = new QueueViews({
       isLocked: this.topics.isLocked,
       store,

@@ -16,6 +16,7 @@ import { DELETED_RECORDS } from '../retention/retention-rule.ts'
 import type { SettingsChange, TopicState } from '../retention/topic-retention.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import { nextMapping } from '../static-topics/mapping-rules.ts'
+import { shownSettings, withLocalMark } from '../tier/local-topics.ts'
 import { checkCompactable } from './compactable.ts'
 import { type Changing, isSameTable } from './definitions.ts'
 import type { NextTopic } from './shared-definitions.ts'
@@ -247,9 +248,12 @@ export class TopicAdmin {
     mapping: QueueMapping | undefined = this.#broker.mappings.get(wanted.topicName)?.mapping,
   ): NextTopic {
     const config = this.#configOf(wanted, present.config, mapping)
-    const settings = this.#broker.topicRetention.settingsAfter(wanted, present)
-    checkCompactable(this.#broker, wanted.topicName, present.configs, settings.configs)
-    return { config, ...settings }
+    const { store, topicRetention } = this.#broker
+    const { configs, named } = topicRetention.settingsAfter(wanted, present)
+    const before = present.configs
+    checkCompactable(this.#broker, wanted.topicName, before, configs)
+    const seen = wanted.policy ? shownSettings(store, before) : before
+    return { config, named, configs: withLocalMark(store, configs, { before, seen, named }) }
   }
 
   #configOf(

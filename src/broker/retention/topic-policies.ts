@@ -1,4 +1,5 @@
 import { readInteger, readText } from '../../protocol/json/json-fields.ts'
+import { LOCAL_MARK } from '../../protocol/model/kafka-settings.ts'
 import type { LocalLimit } from '../../store/retention/keeper.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
@@ -26,6 +27,8 @@ export interface TopicPolicy extends RetentionRule {
   readonly adopted: readonly string[]
   /** How much of its history in a bucket also stays on the disk. Undefined: the broker decides. */
   readonly localLimit: LocalLimit | undefined
+  /** Whether no record of it may reach a bucket. */
+  readonly isLocal: boolean
   /** How long a compacted topic keeps a key whose last value is null. */
   readonly tombstoneMs: number
   /** How long it keeps each record, whatever follows. */
@@ -90,6 +93,7 @@ function policyOf(
     adopted,
     ...retentionRuleOf(configs, adopted),
     localLimit: localLimitOf(configs),
+    isLocal: configs.has(LOCAL_MARK),
     tombstoneMs: numberOf('delete.retention.ms') ?? DAY_MS,
     compactionLagMs: numberOf('min.compaction.lag.ms') ?? 0,
     compactionLagMsMax: numberOf('max.compaction.lag.ms') ?? Number.POSITIVE_INFINITY,
@@ -151,6 +155,8 @@ export class TopicPolicies {
   switchTimeType: (topic: string) => TimeSwitches = () => new Map()
   /** Called after a setting of `ADOPTABLE` was set or removed. */
   onRetentionSet: (topic: string, name: string) => void = () => undefined
+  /** Called before settings are stored that need the feature `topic-rules`. */
+  useRules: () => void = () => undefined
   readonly #level: () => number
   readonly #adoptedForms = new WeakMap<TopicPolicy, TopicPolicy>()
 
@@ -202,6 +208,7 @@ export class TopicPolicies {
     // an adoption outlives its setting, as the start offsets do
     const adopted = [...new Set([...before.adopted, ...given.filter((name) => configs.has(name))])]
     let next = policyOf(configs, before.timeSwitches, adopted)
+    if (next.isLocal) this.useRules()
     if (next.hasAppendTime !== before.hasAppendTime)
       next = policyOf(configs, this.switchTimeType(topic), adopted)
     if (configs.size + next.timeSwitches.size + adopted.length === 0) this.delete(topic)

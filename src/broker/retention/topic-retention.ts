@@ -7,7 +7,9 @@ import {
   retentionOfHours,
 } from '../../protocol/model/reserve-time.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
+import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
+import { shownSettings } from '../tier/local-topics.ts'
 import { ADOPTABLE, DELETED_RECORDS } from './retention-rule.ts'
 import type { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies } from './topic-policies.ts'
@@ -40,6 +42,7 @@ export interface TopicState {
 }
 
 interface Parts {
+  readonly store: MessageStore
   readonly topics: TopicTable
   readonly policies: TopicPolicies
   readonly starts: StartOffsets
@@ -87,7 +90,7 @@ export class TopicRetention {
 
   /** The settings without a time that the attribute gives. A cluster file then has that time once, as it was set. */
   givenSettingsOf(topic: string, state: TopicState = this.stateOf(topic)): Settings {
-    const { configs } = state
+    const configs = shownSettings(this.#parts.store, state.configs)
     return isTimeOfAttribute(state) ? withValue(configs, RETENTION_MS, undefined) : configs
   }
 

@@ -1,6 +1,8 @@
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { hasIgnoredFalse } from '../../broker/tier/local-topics.ts'
 import { KAFKA_EFFECTS, kafkaNoteOf } from '../../protocol/model/kafka-setting-effects.ts'
+import { REMOTE_STORAGE } from '../../protocol/model/kafka-settings.ts'
 import { kafkaTopicOf } from './names.ts'
 import { sizeCeilingOf } from './size-ceiling.ts'
 
@@ -8,7 +10,11 @@ import { sizeCeilingOf } from './size-ceiling.ts'
 export function logSettingNotes(broker: Broker): void {
   const log = new SparseLog(broker.host.log, broker.host.clock)
   broker.policies.onValue = (topic, name, value) => {
-    const note = kafkaNoteOf(name, value, sizeCeilingOf(broker))
+    const isEarly =
+      name === REMOTE_STORAGE && broker.store.isTiered && hasIgnoredFalse(broker.policies.of(topic).configs)
+    const note = isEarly
+      ? 'has no effect below feature level 12. Run ternmq cluster upgrade, and set it again'
+      : kafkaNoteOf(name, value, sizeCeilingOf(broker))
     if (note) log.warn({ topic, value }, `the topic setting ${name} ${note}`)
   }
 }

@@ -15,7 +15,7 @@ const ENFORCED: Effect = { kind: 'enforced' }
 const SHARED_LOG = none('all topics share the log files')
 const ONE_FORMAT = none('all batches have format 2')
 const NO_REASSIGNMENTS = none('partitions are not reassigned')
-const ALL_TIERED = none('the broker setting tieredStoreUrl turns tiered storage on for all topics')
+const ONE_SWITCH = none('remote.storage.enable=false ends the uploads of a topic, and keeps its history')
 const LOCAL_LIMIT: Effect = {
   kind: 'partial',
   note: 'applies only with tieredStoreUrl, to records that have left the log that all topics share',
@@ -53,9 +53,9 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'min.compaction.lag.ms': ENFORCED,
     'min.insync.replicas': ENFORCED,
     preallocate: SHARED_LOG,
-    'remote.log.copy.disable': ALL_TIERED,
-    'remote.log.delete.on.disable': ALL_TIERED,
-    'remote.storage.enable': ALL_TIERED,
+    'remote.log.copy.disable': ONE_SWITCH,
+    'remote.log.delete.on.disable': ONE_SWITCH,
+    'remote.storage.enable': ENFORCED,
     'retention.bytes': ENFORCED,
     'retention.ms': ENFORCED,
     'segment.bytes': ENFORCED,

@@ -5,6 +5,11 @@ import { MqError } from '../../base/errors.ts'
 /** Kafka's numbers for the types of values. */
 export const ConfigType = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7 } as const
 
+export const REMOTE_STORAGE = 'remote.storage.enable'
+
+/** Stored beside a `remote.storage.enable=false` that was set at feature level 12. Clients neither see nor set it. */
+export const LOCAL_MARK = 'ternmq.local'
+
 /** The settings of a broker from which defaults follow. */
 interface BrokerDefaults {
   readonly maxMessageSize: number
@@ -139,7 +144,7 @@ export function checkedKafkaSetting(name: string, given: string | null): string 
 
 /** @throws MqError invalidParameter if the settings rely on a bucket */
 export function checkWithoutBucket(settings: ReadonlyMap<string, string>): void {
-  if (settings.get('remote.storage.enable')?.trim().toLowerCase() === 'true')
+  if (settings.get(REMOTE_STORAGE)?.trim().toLowerCase() === 'true')
     throw new MqError(
       'invalidParameter',
       'remote.storage.enable=true needs the broker setting tieredStoreUrl',

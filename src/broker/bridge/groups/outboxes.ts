@@ -9,8 +9,8 @@ import { Outbox } from './outbox.ts'
 
 const OUTBOX_PREFIX = `${HOST_TOPIC_PREFIX}out_`
 
-/** The settings of a topic that decide when a publish is confirmed. Its outboxes have them too. */
-const DURABILITY = /^(min\.insync\.replicas|flush\..*)$/
+/** The settings of a topic that decide when a publish is confirmed, and whether it is uploaded. Its outboxes have them too. */
+const DURABILITY = /^(min\.insync\.replicas|flush\..*|ternmq\.local)$/
 
 /** Takes the publishes for topics without a writable queue on this group. */
 export class Outboxes {

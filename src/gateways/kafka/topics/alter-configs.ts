@@ -1,5 +1,6 @@
 import { checkCompactable } from '../../../broker/admin/compactable.ts'
 import { topicChange } from '../../../broker/admin/definitions.ts'
+import { shownSettings, withLocalMark } from '../../../broker/tier/local-topics.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
 import { type AuditItem, configText, groupSubject, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -146,13 +147,17 @@ async function alter<Config extends Change>(
     requireRight(caller, name, ['Update'])
     const topic = requireTopic(parts, name)
     checkChangeable(parts, topic.name)
+    const [{ store }, named] = [parts.broker, nameOf && configs.map(nameOf)]
     const checked = (before: Configs): Configs => {
       const next = nextOf(configs, before)
       checkFulfilled(parts, next, before)
       asInvalidConfig(() => checkCompactable(parts.broker, topic.name, before, next))
-      return next
+      return withLocalMark(store, next, {
+        before,
+        named,
+        seen: named ? before : shownSettings(store, before),
+      })
     }
-    const named = nameOf && configs.map(nameOf)
     if (validateOnly) checked(ownConfigsOf(parts, topic))
     else await put(topicChange(topic.name, (present) => ({ configs: checked(present.configs), named })))
   }

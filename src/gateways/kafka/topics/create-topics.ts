@@ -1,5 +1,6 @@
 import { highestOf } from '../../../base/lists.ts'
 import { topicChange } from '../../../broker/admin/definitions.ts'
+import { withLocalMark } from '../../../broker/tier/local-topics.ts'
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../protocol/model/topic-config.ts'
 import { configText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
@@ -235,7 +236,8 @@ async function create(
   const assignments = wanted.assignments.toSorted((one, other) => one.partition - other.partition)
   const assigned = assignedGroups(parts, assignments, partitionCount)
   const replicationFactor = copiesOf(parts, assigned ?? groups)
-  const own = checkedConfigs(wanted.configs)
+  const none = new Map<string, string>()
+  const own = withLocalMark(broker.store, checkedConfigs(wanted.configs), { before: none, seen: none })
   checkFulfilled(parts, own)
   const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(parts, own) }
   if (!put) return created

@@ -5,6 +5,8 @@ import {
   checkWithoutBucket,
   KAFKA_SETTINGS,
   kafkaRuleOf,
+  LOCAL_MARK,
+  REMOTE_STORAGE,
 } from '../../../protocol/model/kafka-settings.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -55,6 +57,13 @@ export function configOf(
 ): ConfigEntry {
   const { fallback, type } = asInvalidConfig(() => kafkaRuleOf(name))
   const value = own.get(name)
+  if (
+    name === REMOTE_STORAGE &&
+    broker.store.isTiered &&
+    !own.has(LOCAL_MARK) &&
+    value?.toLowerCase() !== 'true'
+  )
+    return { name, value: 'true', type, source: ConfigSource.DEFAULT }
   if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
   // the broker's time does not limit a topic that is compacted, or is never cleaned
   if (name === 'retention.ms' && /compact|^$/.test(own.get('cleanup.policy') ?? 'delete'))
