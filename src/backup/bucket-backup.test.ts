@@ -88,6 +88,28 @@ describe('a backup in a bucket', () => {
     assert.deepEqual([await problems(), (await machine.backup(place)).number], [[], 2])
   })
 
+  it('repeats no deletion after an outage in which another backup had the lease', async (t) => {
+    const { broker, bucket, machine, place, server } = await withBucket()
+    const other = new BucketLease({ clock: machine.clock, random: new SeededRandom(99) }, bucket)
+    await machine.backup(place)
+    await sendSome(broker, 'more', 1)
+    const remove = bucket.delete.bind(bucket)
+    t.mock.method(bucket, 'delete', async (...[key, beforeRepeat]: Parameters<typeof remove>) => {
+      if (key === 'backups/00000001') {
+        await machine.clock.advance(1)
+        server.fateOf = () => ({ fault: 'failed' })
+        await machine.clock.advance(200_000)
+        server.fateOf = () => undefined
+        await other.take(false)
+        await other.release()
+        await beforeRepeat?.()
+      }
+      await remove(key)
+    })
+    await assert.rejects(machine.backup({ ...place, keep: 1 }), /another backup has taken/)
+    assert.ok(server.objects.has('saved/backups/00000001'))
+  })
+
   it('refuses a prefix with other objects, and a server that ignores conditions', async () => {
     const { machine, place, server } = await withBucket()
     server.objects.set('saved/photo', Buffer.alloc(1))

@@ -1,4 +1,4 @@
-import type { Bucket } from '../base/bucket.ts'
+import { type Bucket, BucketError } from '../base/bucket.ts'
 import { createOwn, requireConditions } from '../base/conditional-writes.ts'
 import { MqError } from '../base/errors.ts'
 import type { Host, Timer } from '../base/host.ts'
@@ -6,6 +6,9 @@ import { LEASES } from './shelf.ts'
 
 const LEASE_MS = 180_000
 const RENEW_MS = 30_000
+/** More than an attempt to change the bucket takes. */
+const CHANGE_MS = 120_000
+const RENEWALS_MAX = 3
 
 /**
  * The right to write the backups in a bucket. The object with the highest number has its end and its holder. Each renewal
@@ -16,6 +19,7 @@ export class BucketLease {
   readonly #bucket: Bucket
   readonly #id: string
   #number = 0
+  #untilMs = 0
   #timer: Timer | undefined
   #last: Promise<unknown> = Promise.resolve()
 
@@ -45,26 +49,35 @@ export class BucketLease {
   }
 
   /** Must precede each change that could harm another holder. @throws as `take` */
-  renew(): Promise<void> {
-    return this.#inTurn(this.#host.clock.nowMs() + LEASE_MS)
+  async renew(): Promise<void> {
+    await this.#inTurn(LEASE_MS)
+    await this.hold()
+  }
+
+  /** Must precede each repeated attempt of such a change, because an outage can outlast the lease. @throws as `take` */
+  readonly hold = async (): Promise<void> => {
+    for (let count = 0; this.#untilMs - this.#host.clock.nowMs() < CHANGE_MS; count++) {
+      if (count === RENEWALS_MAX) throw new BucketError(`${this.#bucket.url} is too slow to renew the lease`)
+      await this.#inTurn(LEASE_MS)
+    }
   }
 
   /** Never rejects: a lease also ends by itself. */
   async release(): Promise<void> {
     this.#timer?.cancel()
+    this.#timer = undefined
     await Promise.allSettled([this.#inTurn(0)])
   }
 
   #arm(): void {
     this.#timer = this.#host.clock.after(RENEW_MS, () => {
-      this.#arm()
       // the renewal before the next change reports a lasting failure
-      void Promise.allSettled([this.renew()])
+      void Promise.allSettled([this.#inTurn(LEASE_MS)]).then(() => this.#timer && this.#arm())
     })
   }
 
-  #inTurn(untilMs: number): Promise<void> {
-    const written = this.#last.then(() => this.#write(untilMs))
+  #inTurn(lifeMs: number): Promise<void> {
+    const written = this.#last.then(() => this.#write(lifeMs && this.#host.clock.nowMs() + lifeMs))
     this.#last = Promise.allSettled([written])
     return written
   }
@@ -79,6 +92,7 @@ export class BucketLease {
     if (!isOwn || numbers.at(-1) !== number)
       throw new MqError('storeLocked', `another backup has taken ${bucket.url}: wait until it has ended`)
     this.#number = number
+    this.#untilMs = untilMs
     for (const older of numbers.slice(0, -1)) await bucket.delete(keyOf(older))
   }
 

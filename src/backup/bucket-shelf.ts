@@ -100,7 +100,7 @@ export class BucketShelf implements Shelf {
     const bucket = this.#bucket
     if (key.startsWith(MANIFESTS)) {
       await this.#lease.renew()
-      if (!(await createOwn(bucket, key, content)))
+      if (!(await createOwn(bucket, key, content, undefined, this.#lease.hold)))
         throw new MqError(
           'storeLocked',
           `another backup has just written ${this.place}/${key}: back up again`,
@@ -114,7 +114,7 @@ export class BucketShelf implements Shelf {
       await this.#lease.renew()
       await sideBySide(keys.slice(at, at + DELETES), DELETES, (key) => {
         this.#sizes.delete(key)
-        return this.#bucket.delete(key)
+        return this.#bucket.delete(key, this.#lease.hold)
       })
     }
   }

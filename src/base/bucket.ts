@@ -16,7 +16,7 @@ export interface Bucket {
    * Like `put`, unless the key exists.
    * @returns false if it does, which an earlier attempt of this call may have caused
    */
-  create(key: string, body: Body): Promise<boolean>
+  create(key: string, body: Body, beforeRepeat?: BeforeRepeat): Promise<boolean>
   /** @returns undefined if the object is missing; fewer bytes than asked if it is too short */
   get(key: string, range?: ByteRange): Promise<Buffer | undefined>
   /** All objects whose keys begin with a prefix and follow `after`, in ascending order. */
@@ -24,10 +24,13 @@ export interface Bucket {
   /** The names of the folders at the top. */
   folders(): Promise<string[]>
   /** Deletes durably. A missing object is no error. */
-  delete(key: string): Promise<void>
+  delete(key: string, beforeRepeat?: BeforeRepeat): Promise<void>
   /** Rejects the calls under way, and all later ones. */
   close(): void
 }
+
+/** Runs before each repeated attempt, which can be minutes after the first. An error ends the call. */
+export type BeforeRepeat = () => Promise<void>
 
 /** The content of an object. It is read again for each attempt, so it need not fit into memory. */
 export interface Body {

@@ -1,4 +1,4 @@
-import { type Bucket, BucketError, bodyOf } from './bucket.ts'
+import { type BeforeRepeat, type Bucket, BucketError, bodyOf } from './bucket.ts'
 
 /**
  * Like `Bucket.create`, but also true if an earlier attempt has written the object.
@@ -9,8 +9,9 @@ export async function createOwn(
   key: string,
   content: Buffer,
   isOwn = (found: Buffer): boolean => found.equals(content),
+  beforeRepeat?: BeforeRepeat,
 ): Promise<boolean> {
-  if (await bucket.create(key, bodyOf(content))) return true
+  if (await bucket.create(key, bodyOf(content), beforeRepeat)) return true
   const found = await bucket.get(key)
   return found !== undefined && isOwn(found)
 }
@@ -26,7 +27,7 @@ export async function requireConditions(
 ): Promise<void> {
   if (await createOwn(bucket, key, Buffer.from('0')))
     throw new BucketError(
-      `${bucket.url} ignores conditional writes (If-None-Match), so two ${writer}s could overwrite each other. ` +
-        `Use another server. If only one ${writer} can ever write there at a time, set tieredStoreSingleWriter=true`,
+      `${bucket.url} ignores conditional writes, so two ${writer}s could overwrite each other. ` +
+        `Use another server, or on OSS and COS a bucket without versioning. If only one ${writer} can ever write there at a time, set tieredStoreSingleWriter=true`,
     )
 }

@@ -14,12 +14,12 @@ import { Job } from '../../backup/job.ts'
 import { makeBackup } from '../../backup/make-backup.ts'
 import { backupOutcome, checkOutcome, listOutcome, restoreOutcome } from '../../backup/outcomes.ts'
 import { restoreBackup } from '../../backup/restore-backup.ts'
-import type { Bucket, OpenBucket } from '../../base/bucket.ts'
+import { type Bucket, BucketError, type OpenBucket } from '../../base/bucket.ts'
 import { errnoOf, isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import { realBuckets } from '../../base/host/real/buckets/open-bucket.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
 import { withSlashes } from '../../base/host/real/slashes.ts'
-import type { Host } from '../../base/host.ts'
+import type { Host, Timer } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { loadConfig } from '../config/load-config.ts'
@@ -39,6 +39,9 @@ const AFTERMATH: Readonly<Record<OfflineCommand['kind'], string>> = {
   list: 'The list is not complete',
 }
 
+/** After an interruption, the time to release a lease. Then requests that still wait for the server are ended. */
+const INTERRUPTED_MS = 3000
+
 /** @throws MqError */
 export async function runBackupCommand(
   command: OfflineCommand,
@@ -48,12 +51,20 @@ export async function runBackupCommand(
   process.umask(0o077)
   const host = realHost(SILENT_LOG)
   const job = new Job({ ...terminal, clock: host.clock, bytesPerSecond: command.bytesPerSecond })
-  const [open, buckets] = [realBuckets(process.env, host), new Set<Bucket>()]
+  const [open, buckets] = [realBuckets(process.env, host, terminal.notify), new Set<Bucket>()]
   const openBucket: OpenBucket = (settings, folder) => {
     const bucket = open(settings, folder)
     buckets.add(bucket)
     return bucket
   }
+  const close = (): void => {
+    for (const bucket of buckets) bucket.close()
+  }
+  let timer: Timer | undefined
+  const onAbort = (): void => {
+    timer = host.clock.after(INTERRUPTED_MS, close)
+  }
+  terminal.signal.addEventListener('abort', onAbort)
   const parts = { host, job, openBucket, notify: terminal.notify }
   try {
     return await ('place' in command
@@ -62,7 +73,9 @@ export async function runBackupCommand(
   } catch (cause) {
     throw errnoOf(cause) === undefined && !terminal.signal.aborted ? cause : explained(cause, command)
   } finally {
-    for (const bucket of buckets) bucket.close()
+    terminal.signal.removeEventListener('abort', onAbort)
+    timer?.cancel()
+    close()
   }
 }
 
@@ -83,7 +96,8 @@ function explained(cause: unknown, command: OfflineCommand): MqError {
     'isUrl' in command && command.isUrl ? `, or replace ${tmpdir()} with TMPDIR` : ', or use a lower --keep'
   const fewer = command.kind === 'backup' ? other : ''
   const advice = isDiskFull(cause) ? ` Free space on that disk${fewer}.` : ''
-  return new MqError('notWritable', `${messageOf(cause)}.${advice} ${AFTERMATH[command.kind]}`, { cause })
+  const text = cause instanceof BucketError ? 'interrupted' : messageOf(cause)
+  return new MqError('notWritable', `${text}.${advice} ${AFTERMATH[command.kind]}`, { cause })
 }
 
 async function run(parts: ToolParts, command: BackupCommand): Promise<BackupOutcome> {

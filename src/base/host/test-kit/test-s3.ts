@@ -2,8 +2,9 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Bucket, BucketSettings } from '../../bucket.ts'
+import type { Clock } from '../../host.ts'
 import { realBuckets } from '../real/buckets/open-bucket.ts'
-import type { Variables } from '../real/buckets/s3-account.ts'
+import type { Variables } from '../real/buckets/s3-packages.ts'
 import { RealRandom } from '../real/real-random.ts'
 import { VirtualClock } from '../simulated/virtual-clock.ts'
 
@@ -73,12 +74,19 @@ export class HastyClock extends VirtualClock {
   }
 }
 
+interface BucketOptions {
+  readonly variables?: Variables
+  readonly clock?: Clock
+  /** Makes it the bucket of a command. */
+  readonly notify?: (text: string) => void
+}
+
 export function testBucket(
   t: TestEnd,
   settings: Partial<BucketSettings> & Pick<BucketSettings, 'endpoint'>,
-  { variables = TEST_KEYS as Variables, clock = new HastyClock(Date.now()) as VirtualClock } = {},
+  { variables = TEST_KEYS, clock = new HastyClock(Date.now()), notify }: BucketOptions = {},
 ): Bucket {
-  const bucket = realBuckets(variables, { clock, random: new RealRandom() })(bucketSettings(settings))
+  const bucket = realBuckets(variables, { clock, random: new RealRandom() }, notify)(bucketSettings(settings))
   t.after(() => bucket.close())
   return bucket
 }

@@ -6,15 +6,21 @@ import { RealClock } from '../real-clock.ts'
 import { RealRandom } from '../real-random.ts'
 import { FolderBucket } from './folder-bucket.ts'
 import { poolLanes } from './pool-lane.ts'
-import { S3Account, type Variables } from './s3-account.ts'
+import { S3Account } from './s3-account.ts'
 import { S3Bucket } from './s3-bucket.ts'
+import type { Variables } from './s3-packages.ts'
 
-/** @param variables the environment of the process */
+/**
+ * @param variables the environment of the process
+ * @param notify of a command. With it, requests to a server are repeated for minutes
+ */
 export function realBuckets(
   variables: Variables,
   { clock, random }: Pick<Host, 'clock' | 'random'> = { clock: new RealClock(), random: new RealRandom() },
+  notify?: (text: string) => void,
 ): OpenBucket {
   const lanes = poolLanes(clock, variables.UV_THREADPOOL_SIZE)
+  const patience = notify && { notify }
   return (settings, folder = '') => {
     const place = bucketPlaceOf(settings.url, 'the URL of the bucket')
     if (hasDotSegment(folder))
@@ -23,6 +29,6 @@ export function realBuckets(
       return new FolderBucket({ root: place.path, folder, clock, random, ...lanes })
     const prefix = [place.prefix, ...folder.split('/')].map((name) => name && `${name}/`).join('')
     const account = new S3Account(settings, place.bucket, variables, clock)
-    return new S3Bucket({ bucket: place.bucket, prefix, settings, account, clock, random })
+    return new S3Bucket({ bucket: place.bucket, prefix, settings, account, clock, random, patience })
   }
 }

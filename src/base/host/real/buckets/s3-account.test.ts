@@ -17,7 +17,8 @@ import {
   TEST_KEYS,
   testBucket,
 } from '../../test-kit/test-s3.ts'
-import { S3Account, type Variables } from './s3-account.ts'
+import { S3Account } from './s3-account.ts'
+import type { Variables } from './s3-packages.ts'
 
 /** Replaces the environment, which the SDK reads. `files` has the contents for variables that name a file. */
 function isolated(t: TestContext, given: Variables, files: Variables = {}): { variables: Variables } {
@@ -80,6 +81,19 @@ describe('An S3 account', () => {
       await urlOf({ region: 'cn-north-1' }, regions),
       'https://shop.s3.cn-north-1.amazonaws.com.cn/',
     )
+    const [fips, dual] = [{ AWS_USE_FIPS_ENDPOINT: 'true' }, { AWS_USE_DUALSTACK_ENDPOINT: 'TRUE ' }]
+    for (const [region, variables, host] of [
+      ['eusc-de-east-1', {}, 's3.eusc-de-east-1.amazonaws.eu'],
+      ['us-iso-east-1', {}, 's3.us-iso-east-1.c2s.ic.gov'],
+      ['us-isob-east-1', {}, 's3.us-isob-east-1.sc2s.sgov.gov'],
+      ['us-gov-west-1', fips, 's3-fips.us-gov-west-1.amazonaws.com'],
+      ['cn-north-1', dual, 's3.dualstack.cn-north-1.amazonaws.com.cn'],
+      ['us-east-2', { ...fips, ...dual }, 's3-fips.dualstack.us-east-2.amazonaws.com'],
+      ['us-east-2', { AWS_USE_FIPS_ENDPOINT: 'false' }, 's3.us-east-2.amazonaws.com'],
+    ] as const)
+      assert.equal(await urlOf({ region }, variables), `https://shop.${host}/`)
+    assert.equal(await urlOf({}, { ...endpoints, ...fips, ...dual }), 'http://s3.test:9/shop/')
+    await assert.rejects(urlOf({ region: 'cn-north-1' }, fips), /has no FIPS endpoint/)
     assert.equal(await urlOf({}, {}, 'a.b'), 'https://s3.us-east-1.amazonaws.com/a.b/')
     assert.equal(await urlOf({}, endpoints), 'http://s3.test:9/shop/')
     assert.equal(

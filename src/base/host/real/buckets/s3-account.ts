@@ -5,14 +5,22 @@ import { MqError, messageOf } from '../../../errors.ts'
 import type { Clock } from '../../../host.ts'
 import { inTime } from '../../../in-time.ts'
 import { endpointUrlOf } from '../../bucket-url.ts'
-import { awsSdk, type Keys, type Profile } from './s3-packages.ts'
+import { awsSdk, type Keys, type Profile, type Variables } from './s3-packages.ts'
 import { S3Problem, withoutSecrets } from './s3-problems.ts'
-
-export type Variables = Readonly<Record<string, string | undefined>>
+import { TunnelAgent } from './s3-proxy.ts'
 
 const KEYS_TIMEOUT_MS = 8000
 /** Refused keys are fetched again at most this often. */
 const RENEWAL_MS = 10_000
+/** By the beginning of a region's name, as in the partitions of AWS's SDK. */
+const DOMAINS = Object.entries({
+  'cn-': 'amazonaws.com.cn',
+  'eusc-': 'amazonaws.eu',
+  'us-iso-': 'c2s.ic.gov',
+  'us-isob-': 'sc2s.sgov.gov',
+  'us-isof-': 'csp.hci.ic.gov',
+  'eu-isoe-': 'cloud.adc-e.uk',
+})
 
 interface Site {
   /** Of the bucket, with a final slash. */
@@ -28,7 +36,7 @@ export interface Access extends Site {
 export class S3Account {
   /** Replaces the trusted certificates. */
   readonly ca: Buffer | undefined
-  readonly #variables: Variables
+  readonly variables: Variables
   readonly #clock: Clock
   readonly #siteOf: (profile: Profile) => Site
   readonly #fixed: Access | undefined
@@ -38,7 +46,7 @@ export class S3Account {
 
   /** @throws MqError badSetting */
   constructor(settings: BucketSettings, bucket: string, variables: Variables, clock: Clock) {
-    this.#variables = variables
+    this.variables = variables
     this.#clock = clock
     this.#siteOf = (profile) => siteOf(settings, bucket, variables, profile)
     this.ca = variables.AWS_CA_BUNDLE ? readCertificates(variables.AWS_CA_BUNDLE) : undefined
@@ -65,9 +73,10 @@ export class S3Account {
       const text = messageOf(error)
         .replace(/Command failed.*/s, 'credential_process failed')
         .replace(/.*\bJSON\b.*/s, 'their source returned invalid JSON')
-      const reason = withoutSecrets(text, [this.#variables.AWS_CONTAINER_AUTHORIZATION_TOKEN])
+      const reason = withoutSecrets(text, [this.variables.AWS_CONTAINER_AUTHORIZATION_TOKEN])
       throw new S3Problem(
         `no credentials (${reason}). Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the profile or role`,
+        'later',
       )
     }
   }
@@ -84,11 +93,12 @@ export class S3Account {
   /** The SDK reads the environment of the process itself. */
   async #newProvider(): Promise<() => Promise<Access>> {
     const sdk = awsSdk()
-    const name = this.#variables.AWS_PROFILE
+    const name = this.variables.AWS_PROFILE
     const profile = (await sdk.parseKnownFiles({ ignoreCache: true }))[name || 'default']
     if (name && !profile) throw new MqError('badSetting', `the profile ${name} of AWS_PROFILE does not exist`)
     const site = this.#siteOf(profile ?? {})
-    const requestHandler = { requestTimeout: 5000, throwOnRequestTimeout: true, httpsAgent: { ca: this.ca } }
+    const httpsAgent = new TunnelAgent(this.variables, { ca: this.ca })
+    const requestHandler = { requestTimeout: 5000, throwOnRequestTimeout: true, httpsAgent }
     const provide = sdk.defaultProvider({
       ignoreCache: true,
       clientConfig: { region: site.region, requestHandler },
@@ -124,8 +134,9 @@ function siteOf(settings: BucketSettings, bucket: string, variables: Variables, 
       AWS_ENDPOINT_URL: variables.AWS_ENDPOINT_URL,
       'endpoint_url of the profile': profile.endpoint_url,
     }).find(([, value]) => value) ?? []
-  const aws = `https://s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`
-  const { protocol, host, hostname, pathname } = endpoint ? endpointUrlOf(endpoint, name) : new URL(aws)
+  const { protocol, host, hostname, pathname } = endpoint
+    ? endpointUrlOf(endpoint, name)
+    : awsUrlOf(region, variables, profile)
   const path = pathname.replace(/\/*$/, '/')
   // AWS's certificates do not cover bucket names with dots
   const isInHost =
@@ -137,6 +148,16 @@ function siteOf(settings: BucketSettings, bucket: string, variables: Variables, 
       `tieredStoreAddressing=host requires a host name in ${name}, got an IP address`,
     )
   return { region, url: new URL(`${protocol}//${bucket}.${host}${path}`) }
+}
+
+function awsUrlOf(region: string, variables: Variables, profile: Profile): URL {
+  const [isFips, isDualStack] = ['use_fips_endpoint', 'use_dualstack_endpoint'].map((name) =>
+    /^true$/i.test((variables[`AWS_${name.toUpperCase()}`] || profile[name] || '').trim()),
+  )
+  if (isFips && region.startsWith('cn-'))
+    throw new MqError('badSetting', `the region ${region} has no FIPS endpoint. Unset AWS_USE_FIPS_ENDPOINT`)
+  const domain = DOMAINS.find(([start]) => region.startsWith(start))?.[1] ?? 'amazonaws.com'
+  return new URL(`https://s3${isFips ? '-fips' : ''}${isDualStack ? '.dualstack' : ''}.${region}.${domain}`)
 }
 
 function readCertificates(path: string): Buffer {

@@ -179,7 +179,7 @@ describe('A bucket on an S3 server', () => {
       assert.rejects(bucket.get('a'), /does not respond in time/),
     )
     while (mock.seen.length < 64) await once(mock.server, 'request')
-    await clock.advanceUntilSettled(Promise.all(calls), 9000)
+    await clock.advanceUntilSettled(Promise.all(calls), 60_000)
   })
 
   it('leaves no timer or connection when it is closed', async (t) => {

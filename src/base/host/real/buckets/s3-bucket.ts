@@ -1,4 +1,5 @@
 import {
+  type BeforeRepeat,
   type Body,
   type Bucket,
   BucketError,
@@ -6,6 +7,7 @@ import {
   type ByteRange,
   type ListedObject,
 } from '../../../bucket.ts'
+import { FORBID_OVERWRITE, GOOGLE, type Headers } from './s3-dialects.ts'
 import { type Page, pageOf } from './s3-documents.ts'
 import { type Outcome, type S3Parts, S3Requests } from './s3-requests.ts'
 
@@ -13,13 +15,25 @@ import { type Outcome, type S3Parts, S3Requests } from './s3-requests.ts'
 const UNASKED_BYTES_MAX = 256 << 10
 const WHOLE: ByteRange = { at: 0, bytes: Number.POSITIVE_INFINITY }
 
+interface Writing {
+  readonly condition?: Headers
+  readonly beforeRepeat?: BeforeRepeat | undefined
+  /** Whether the server may refuse the condition itself. */
+  readonly isTrial?: boolean
+}
+
+type Written = 'written' | 'exists' | 'refused'
+
 export class S3Bucket implements Bucket {
   readonly url: string
   readonly requests: Bucket['requests']
   readonly #prefix: string
   readonly #server: S3Requests
-  readonly #encryption: Readonly<Record<string, string>>
-  #hasConditions: boolean | undefined
+  readonly #encryption: Headers
+  /** Whether the server has accepted a condition. */
+  readonly #isAccepted = new Map<Headers, boolean>()
+  /** The condition that has prevented a write. It stays, whatever later responses look like. */
+  #proven: Headers | undefined
 
   constructor(parts: S3Parts & { readonly settings: BucketSettings }) {
     const { encryption, kmsKeyId } = parts.settings
@@ -34,29 +48,26 @@ export class S3Bucket implements Bucket {
   }
 
   async put(key: string, body: Body): Promise<void> {
-    await this.#write(key, body, {}, [])
+    await this.#write(key, body, {})
   }
 
   /**
-   * A server that refuses the condition with 501 acts as one that ignores it, which the probe finds. Once a server has
-   * accepted the condition, it is never left out.
+   * A server that refuses its dialect's condition gets that of OSS. If it ignores that, the probe finds it. Once a server
+   * has accepted a condition, it is never left out. The dialect is known after the first response, such as the probe's.
    */
-  async create(key: string, body: Body): Promise<boolean> {
-    if (this.#hasConditions !== false) {
-      const status = await this.#write(
-        key,
-        body,
-        { 'if-none-match': '*' },
-        this.#hasConditions ? [412] : [412, 501],
-      )
-      if (status !== 501) {
-        this.#hasConditions = true
-        return status !== 412
+  async create(key: string, body: Body, beforeRepeat?: BeforeRepeat): Promise<boolean> {
+    const condition = this.#proven ?? this.#server.dialect.condition
+    const isAccepted = this.#isAccepted.get(condition)
+    if (isAccepted !== false) {
+      const result = await this.#write(key, body, { condition, beforeRepeat, isTrial: !isAccepted })
+      if (result !== 'refused') {
+        this.#isAccepted.set(condition, true)
+        return result === 'written'
       }
     }
-    await this.put(key, body)
-    this.#hasConditions ??= false
-    return true
+    const result = await this.#write(key, body, { condition: FORBID_OVERWRITE, beforeRepeat })
+    if (!this.#isAccepted.has(condition)) this.#isAccepted.set(condition, false)
+    return result === 'written'
   }
 
   async get(key: string, range?: ByteRange): Promise<Buffer | undefined> {
@@ -95,9 +106,10 @@ export class S3Bucket implements Bucket {
     return [...new Set(names)].filter(Boolean).sort()
   }
 
-  async delete(key: string): Promise<void> {
+  async delete(key: string, beforeRepeat?: BeforeRepeat): Promise<void> {
     await this.#server.send({
       kind: 'delete',
+      beforeRepeat,
       target: key,
       read: (outcome) => isDone(outcome) || isMissing(outcome) || undefined,
     })
@@ -107,28 +119,27 @@ export class S3Bucket implements Bucket {
     this.#server.close()
   }
 
-  /** @returns the status: of a success, or one of `refusals` */
-  async #write(
-    key: string,
-    body: Body,
-    condition: Readonly<Record<string, string>>,
-    refusals: readonly number[],
-  ): Promise<number> {
-    const crc = Buffer.alloc(4)
-    crc.writeUInt32BE(body.crc)
+  async #write(key: string, body: Body, { condition, beforeRepeat, isTrial }: Writing): Promise<Written> {
     const headers = {
       'content-length': String(body.bytes),
       'content-type': 'application/octet-stream',
-      'x-amz-checksum-crc32': crc.toString('base64'),
       ...(body.bytes > UNASKED_BYTES_MAX && { expect: '100-continue' }),
       ...this.#encryption,
       ...condition,
     }
-    const read = (outcome: Outcome): number | undefined =>
-      isDone(outcome) || refusals.includes(outcome.status) ? outcome.status : undefined
-    const status = await this.#server.send({ kind: 'put', target: key, headers, body, read })
-    if (status < 300) this.requests.put.bytes += body.bytes
-    return status
+    const read = (outcome: Outcome): Written | undefined => {
+      const { status, code } = outcome
+      if (isDone(outcome)) return 'written'
+      if (condition && (status === 412 || code === 'FileAlreadyExists')) return 'exists'
+      // a gateway in front of Cloud Storage may know only AWS's signature
+      const isUnknown =
+        condition === GOOGLE.condition && /^(SignatureDoesNotMatch|InvalidArgument|AccessDenied)$/.test(code)
+      return isTrial && (status === 501 || code === 'NotImplemented' || isUnknown) ? 'refused' : undefined
+    }
+    const result = await this.#server.send({ kind: 'put', target: key, headers, body, beforeRepeat, read })
+    if (result === 'written') this.requests.put.bytes += body.bytes
+    if (result === 'exists') this.#proven = condition
+    return result
   }
 
   async #pages(query: Readonly<Record<string, string>>): Promise<Page[]> {

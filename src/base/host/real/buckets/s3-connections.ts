@@ -4,9 +4,11 @@ import type { OnReadOpts, Socket } from 'node:net'
 import { createSecureContext } from 'node:tls'
 import type { ByteRange } from '../../../bucket.ts'
 import type { Clock, Timer } from '../../../host.ts'
+import type { S3Account } from './s3-account.ts'
 import { ResponseContent } from './s3-content.ts'
-import type { RequestHead } from './s3-packages.ts'
-import { problemOfConnection, S3Problem } from './s3-problems.ts'
+import type { RequestHead, Variables } from './s3-packages.ts'
+import { problemOfConnection, problemOfProxy, S3Problem } from './s3-problems.ts'
+import { proxyOf, requestTo, TunnelAgent } from './s3-proxy.ts'
 
 /** All connections read into one buffer. New memory for each read would cause many full garbage collections. */
 const onread: OnReadOpts = {
@@ -20,6 +22,7 @@ const onread: OnReadOpts = {
 /** `timeout` closes unused connections before servers and NAT gateways drop them. */
 const POOL = { keepAlive: true, maxSockets: 64, timeout: 15_000, onread }
 const CONNECT_MS = 4000
+const CONNECT_AGAIN_MS = 12_000
 /** Some proxies never send `100 Continue`. */
 const CONTINUE_MS = 1000
 const FIRST_BYTES = 288 << 10
@@ -33,6 +36,8 @@ interface Sending {
   readonly isRepeated: boolean
   /** The longest time without progress. */
   readonly idleMs: number
+  /** The proxy that gets a request without TLS. */
+  readonly forwarder?: URL | undefined
 }
 
 export interface Reply {
@@ -47,10 +52,15 @@ export class S3Connections {
   readonly #secure: https.Agent
   readonly #exchanges = new Set<Exchange>()
   readonly #pool: Pool
+  readonly #variables: Variables
 
-  constructor(clock: Clock, ca: Buffer | undefined) {
+  constructor(clock: Clock, { ca, variables }: S3Account) {
     this.#pool = { clock, progressMs: 0 }
-    this.#secure = new https.Agent({ ...POOL, ...(ca && { secureContext: createSecureContext({ ca }) }) })
+    this.#variables = variables
+    this.#secure = new TunnelAgent(variables, {
+      ...POOL,
+      ...(ca && { ca, secureContext: createSecureContext({ ca }) }),
+    })
   }
 
   /**
@@ -58,10 +68,19 @@ export class S3Connections {
    * @throws S3Problem, or the error of the chunks
    */
   async send(sending: Sending): Promise<Reply> {
-    const exchange = new Exchange(this.#request(sending), sending, this.#pool)
+    const { url } = sending
+    const proxy = proxyOf(url, this.#variables)
+    // proxies often allow tunnels only to port 443
+    const forwarder = url.protocol === 'http:' ? proxy : undefined
+    const exchange = new Exchange(this.#request(sending, forwarder), { ...sending, forwarder }, this.#pool)
     this.#exchanges.add(exchange)
     try {
-      return await exchange.run()
+      const reply = await exchange.run()
+      const isOfProxy =
+        reply.status >= 400 && !reply.content.includes('<Code>') && !reply.headers['retry-after']
+      if (forwarder && isOfProxy && /^(403|407|50[234])$/.test(String(reply.status)))
+        throw problemOfProxy(reply.status, forwarder, url)
+      return reply
     } finally {
       this.#exchanges.delete(exchange)
     }
@@ -73,9 +92,11 @@ export class S3Connections {
     this.#secure.destroy()
   }
 
-  #request({ url, head: { method, path, headers } }: Sending): ClientRequest {
-    const [client, agent] = url.protocol === 'https:' ? [https, this.#secure] : [http, this.#plain]
+  #request({ url, head: { method, path, headers } }: Sending, forwarder: URL | undefined): ClientRequest {
+    const [client, agent] =
+      (forwarder ?? url).protocol === 'https:' ? [https, this.#secure] : [http, this.#plain]
     try {
+      if (forwarder) return requestTo(forwarder, { method, path: url.origin + path, headers, agent })
       return client.request(url, { method, path, headers, agent })
     } catch (error) {
       throw problemOfConnection(error, url)
@@ -126,7 +147,9 @@ class Exchange {
   }
 
   readonly fail = (error: unknown): void => {
-    this.#end(problemOfConnection(error, this.#sending.url))
+    const { forwarder, url } = this.#sending
+    const isOfProxy = forwarder && !(error instanceof S3Problem)
+    this.#end(isOfProxy ? problemOfProxy(error, forwarder, url) : problemOfConnection(error, url))
     this.#request.destroy()
   }
 
@@ -216,8 +239,14 @@ class Exchange {
     const { socket } = this.#request
     const { clock, progressMs } = this.#pool
     const sinceMs = socket ? this.#progressMs : Math.max(this.#progressMs, progressMs)
-    const restMs = sinceMs + (socket?.connecting ? CONNECT_MS : this.#sending.idleMs) - clock.monoMs()
+    const { forwarder, idleMs, isRepeated, url } = this.#sending
+    const connectMs = isRepeated ? CONNECT_AGAIN_MS : CONNECT_MS
+    const restMs = sinceMs + (socket?.connecting ? connectMs : idleMs) - clock.monoMs()
     if (restMs >= 1) this.#timer = clock.after(restMs, this.#watch)
-    else this.fail(new S3Problem(`${this.#sending.url.origin} does not respond in time`, 'retryOnce'))
+    else if (forwarder && socket?.connecting) this.fail(new Error('no response in time'))
+    else
+      this.fail(
+        new S3Problem(`${url.origin} does not respond in time`, socket?.connecting ? 'retryOnce' : 'wait'),
+      )
   }
 }

@@ -1,6 +1,8 @@
 import { MqError } from '../../../errors.ts'
 import { installed } from '../installed-package.ts'
 
+export type Variables = Readonly<Record<string, string | undefined>>
+
 export interface Keys {
   readonly accessKeyId: string
   readonly secretAccessKey: string
@@ -25,7 +27,7 @@ export interface S3Packages {
   parseXml(text: string): { readonly root: XmlNode }
 }
 
-export type Profile = Readonly<Record<string, string | undefined>>
+export type Profile = Variables
 
 interface AwsSdk {
   /** The result caches keys, and refreshes them before they expire. */

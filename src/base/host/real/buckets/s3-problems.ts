@@ -3,15 +3,19 @@ import type { RequestKind } from '../../../bucket.ts'
 import { errnoOf, messageOf } from '../../../errors.ts'
 import type { Keys } from './s3-packages.ts'
 
-type Remedy = 'none' | 'retry' | 'retryOnce' | 'newKeys'
+/** `wait`: repeat with a longer timeout. `later`: only a command repeats. */
+type Remedy = 'none' | 'retry' | 'retryOnce' | 'newKeys' | 'wait' | 'later'
 
 /** Why an attempt failed. The text has no secret, and is the same for each attempt. */
 export class S3Problem extends Error {
   readonly remedy: Remedy
+  /** The pause that the server asks for. */
+  readonly pauseMs: number
 
-  constructor(message: string, remedy: Remedy = 'none') {
+  constructor(message: string, remedy: Remedy = 'none', pauseMs = 0) {
     super(message)
     this.remedy = remedy
+    this.pauseMs = pauseMs
   }
 }
 
@@ -44,6 +48,7 @@ const THROTTLED = /SlowDown|Throttl|RequestLimitExceeded|TooManyRequests/
 const TRANSIENT =
   /^(InternalError|ServiceUnavailable|RequestTimeout|ConditionalRequestConflict|OperationAborted|IncompleteBody|BadDigest|XAmzContentChecksumMismatch)$/
 const SKEW_MS_MAX = 15 * 60_000
+const HEADER_NAME = /^x-(amz|oss|cos|goog)(-[a-z]+\d{0,3}[a-z]{0,4}){1,8}$/i
 const CHECK_ENDPOINT = 'Check tieredStoreEndpoint or AWS_ENDPOINT_URL'
 
 export function problemOfRefusal(refusal: Refusal, attempt: Attempt): S3Problem {
@@ -54,7 +59,20 @@ export function problemOfRefusal(refusal: Refusal, attempt: Attempt): S3Problem 
     accountCause(refusal, attempt) ??
     regionCause(refusal, attempt) ??
     otherCause({ ...refusal, message: hide(refusal.message) }, attempt)
-  return new S3Problem(`${text} (${`${refusal.status} ${hide(refusal.code)}`.trim()})`, remedy)
+  const status = `${refusal.status} ${hide(refusal.code)}`.trim()
+  return new S3Problem(`${text} (${status})`, remedy, retryAfterMs(refusal.headers, attempt.nowMs))
+}
+
+/** RFC 9110 §10.2.3: seconds, or a time of the server's clock. */
+function retryAfterMs({ 'retry-after': text = '', date = '' }: IncomingHttpHeaders, nowMs: number): number {
+  return /^[\d.]+$/.test(text)
+    ? Number(text) * 1000 || 0
+    : Date.parse(text) - (Date.parse(date) || nowMs) || 0
+}
+
+/** Backblaze B2 and Cloudflare R2 have refused the header in this way. */
+export function refusesCrc({ code, message }: Pick<Refusal, 'code' | 'message'>): boolean {
+  return /^(InvalidArgument|InvalidRequest|NotImplemented)$/.test(code) && /x-amz-checksum/i.test(message)
 }
 
 type Cause = readonly [text: string, remedy?: Remedy]
@@ -106,6 +124,8 @@ function regionCause(refusal: Refusal, { region }: Attempt): Cause | undefined {
 function otherCause({ status, code, message }: Refusal, { kind, url }: Attempt): Cause {
   if (status >= 300 && status < 400)
     return [`${url.origin} redirects requests, and TernMQ follows no redirect. ${CHECK_ENDPOINT}`]
+  if (code === 'SecondLevelDomainForbidden' || code === 'PathStyleDomainForbidden')
+    return [`${url.origin} requires the bucket in the host name. Set tieredStoreAddressing=host`]
   if (status === 413)
     return [`${url.origin} refuses an object of this size. Raise the limit of the server or its proxy`]
   if (code === '' || message.includes('API port'))
@@ -119,6 +139,21 @@ function otherCause({ status, code, message }: Refusal, { kind, url }: Attempt):
   if (code === 'InvalidObjectState')
     return ['an object is archived. Restore it, and remove the lifecycle rule']
   return [`the server refuses to ${kind}: ${message}`]
+}
+
+/** @param cause the status of the proxy's response, or the error of the connection */
+export function problemOfProxy(cause: unknown, proxy: URL, url: URL): S3Problem {
+  const advice = `Check ${url.protocol === 'https:' ? 'HTTPS' : 'HTTP'}_PROXY, or add ${url.hostname} to NO_PROXY`
+  const problem = (text: string, remedy?: Remedy): S3Problem =>
+    new S3Problem(`the proxy ${proxy.origin} ${text}. ${advice}`, remedy)
+  if (cause === 407) return problem('requires a valid user and password (407)')
+  if (typeof cause === 'number')
+    return problem(
+      `does not connect to ${url.host} (${cause})`,
+      cause >= 500 || cause === 429 ? 'retry' : 'none',
+    )
+  const code = errnoOf(cause) ?? messageOf(cause)
+  return problem(`failed (${code})`, code === 'ECONNRESET' || code === 'EPIPE' ? 'retry' : 'retryOnce')
 }
 
 export function problemOfConnection(error: unknown, { origin }: URL): S3Problem {
@@ -147,7 +182,9 @@ export function withoutSecrets(text: string, secrets: readonly (string | undefin
   return secrets
     .reduce<string>((rest, secret) => (secret ? rest.replaceAll(secret, '***') : rest), text)
     .replace(/[\r\n].*/s, '')
-    .replace(/[\w+/=%-]{16,}/g, (word) => (/\d/.test(word) || /^[^/]{36}/.test(word) ? '***' : word))
+    .replace(/[\w+/=%-]{16,}/g, (word) =>
+      /\d|^[^/]{36}/.test(word) && !HEADER_NAME.test(word) ? '***' : word,
+    )
     .slice(0, 300)
     .replace(/\.$/, '')
 }

@@ -1,31 +1,30 @@
-import { type Body, BucketError, type ByteRange, noRequests, type RequestKind } from '../../../bucket.ts'
-import type { Clock, Random } from '../../../host.ts'
+import { createHash } from 'node:crypto'
+import {
+  type BeforeRepeat,
+  type Body,
+  BucketError,
+  type ByteRange,
+  noRequests,
+  type RequestKind,
+} from '../../../bucket.ts'
 import { hasDotSegment } from '../../bucket-url.ts'
 import { checkedChunks } from './checked-chunks.ts'
 import { OpenCalls } from './open-calls.ts'
-import type { Access, S3Account } from './s3-account.ts'
+import type { Access } from './s3-account.ts'
+import { type AttemptParts, Attempts } from './s3-attempts.ts'
 import { S3Connections } from './s3-connections.ts'
+import { AWS, dialectOf, GOOGLE, type Headers, signedForGoogle } from './s3-dialects.ts'
 import { documentOf, textOf } from './s3-documents.ts'
 import { type RequestHead, s3Packages, type XmlNode } from './s3-packages.ts'
-import { problemOfRefusal, S3Problem } from './s3-problems.ts'
+import { problemOfRefusal, refusesCrc, S3Problem } from './s3-problems.ts'
 
-const ATTEMPTS_MAX = 6
-/** A consumer waits for a `get`. A server syncs a large object before it responds to a `put`. */
-const KINDS = {
-  get: { method: 'GET', idleMs: 4000, backoffMs: 50 },
-  list: { method: 'GET', idleMs: 15_000, backoffMs: 100 },
-  delete: { method: 'DELETE', idleMs: 15_000, backoffMs: 100 },
-  put: { method: 'PUT', idleMs: 15_000, backoffMs: 100 },
-} as const
+const METHODS = { get: 'GET', list: 'GET', delete: 'DELETE', put: 'PUT' } as const
 const SYNCED_BYTES_PER_MS = 10_000
 
-export interface S3Parts {
+export interface S3Parts extends AttemptParts {
   readonly bucket: string
   /** Empty, or with a final slash. */
   readonly prefix: string
-  readonly account: S3Account
-  readonly clock: Clock
-  readonly random: Random
 }
 
 export interface Outcome {
@@ -41,7 +40,8 @@ interface S3Request<Result> {
   readonly kind: RequestKind
   /** A key below the prefix, or the query of a listing. */
   readonly target: string | Readonly<Record<string, string>>
-  readonly headers?: Readonly<Record<string, string>>
+  readonly headers?: Headers
+  readonly beforeRepeat?: BeforeRepeat | undefined
   readonly body?: Body
   readonly range?: ByteRange
   /** Undefined if the response is an error. */
@@ -51,17 +51,21 @@ interface S3Request<Result> {
 /** Signs, counts and repeats requests. */
 export class S3Requests {
   readonly counts = noRequests()
+  /** As the responses so far show it. */
+  dialect = AWS
   readonly #url: string
   readonly #parts: S3Parts
   readonly #packages = s3Packages()
   readonly #calls: OpenCalls
   readonly #connections: S3Connections
+  #sendsCrc: boolean
 
   constructor(url: string, parts: S3Parts) {
     this.#url = url
     this.#parts = parts
     this.#calls = new OpenCalls(url)
-    this.#connections = new S3Connections(parts.clock, parts.account.ca)
+    this.#connections = new S3Connections(parts.clock, parts.account)
+    this.#sendsCrc = !/when_required/i.test(parts.account.variables.AWS_REQUEST_CHECKSUM_CALCULATION ?? '')
   }
 
   /** @throws BucketError, or the error of the body */
@@ -75,62 +79,86 @@ export class S3Requests {
   }
 
   async #repeat<Result>(request: S3Request<Result>): Promise<Result> {
-    const { account, clock, random } = this.#parts
     const { kind } = request
-    let singleRetries = 0
-    for (let attempt = 1; ; attempt++) {
+    const attempts = new Attempts(this.#parts, kind)
+    for (;;) {
       this.counts[kind].count++
       try {
-        return await this.#attempt(request, attempt > 1)
+        return await this.#attempt(request, attempts)
       } catch (error) {
         this.counts[kind].failures++
         if (!(error instanceof S3Problem)) throw error
-        const { remedy, message } = error
-        const canHelp =
-          remedy === 'retry' ||
-          (remedy === 'retryOnce' && singleRetries++ === 0) ||
-          (remedy === 'newKeys' && account.renew())
-        if (!canHelp || attempt === ATTEMPTS_MAX) throw new BucketError(`${this.#url}: ${message}`)
+        this.#calls.check()
+        const text = `${this.#url}: ${error.message}`
+        const pauseMs = attempts.failed(error, text)
+        if (pauseMs === undefined) throw new BucketError(text)
+        await this.#calls.pause(this.#parts.clock, pauseMs)
       }
-      const jitter = 0.5 + random.u32() / 2 ** 33
-      await this.#calls.pause(clock, KINDS[kind].backoffMs * 2 ** (attempt - 1) * jitter)
+      await request.beforeRepeat?.()
     }
   }
 
-  async #attempt<Result>(request: S3Request<Result>, isRepeated: boolean): Promise<Result> {
-    const { account, bucket, clock } = this.#parts
+  async #attempt<Result>(request: S3Request<Result>, { failureCount, idleMs }: Attempts): Promise<Result> {
+    const { account, bucket, clock, patience } = this.#parts
     const { kind, target, body, range } = request
+    const checksum = body && (await this.#checksumOf(body, `${this.#url}/${target}`))
     const access = await account.access()
     this.#calls.check()
     const { status, headers, content } = await this.#connections.send({
       url: access.url,
-      head: this.#signed(request, access),
+      head: this.#signed({ ...request, headers: { ...request.headers, ...checksum } }, access),
       chunks: body && checkedChunks(body, `${this.#url}/${target}`),
       range,
-      isRepeated,
-      idleMs: KINDS[kind].idleMs + (body?.bytes ?? 0) / SYNCED_BYTES_PER_MS,
+      isRepeated: failureCount > 0,
+      idleMs: idleMs + (body?.bytes ?? 0) / SYNCED_BYTES_PER_MS,
     })
+    if (patience) patience.hasResponse = true
+    this.dialect = dialectOf(headers) ?? this.dialect
     const document = kind === 'get' && status < 300 ? undefined : documentOf(content, this.#packages)
-    const code = textOf(document, 'Code')
+    const [code, message] = [textOf(document, 'Code'), textOf(document, 'Message')]
+    if (
+      checksum?.['x-amz-checksum-crc32'] &&
+      refusesCrc({ code, message: message + textOf(document, 'Header') })
+    ) {
+      this.#sendsCrc = false
+      throw new S3Problem('the server refuses the header x-amz-checksum-crc32', 'retry')
+    }
     const result = request.read({ status, code, content, document })
     if (result !== undefined) return result
     throw problemOfRefusal(
-      { status, headers, code, message: textOf(document, 'Message'), region: textOf(document, 'Region') },
+      { status, headers, code, message, region: textOf(document, 'Region') },
       { ...access, kind, bucket, nowMs: clock.nowMs() },
     )
   }
 
-  #signed({ kind, target, headers: own }: S3Request<unknown>, { url, region, keys }: Access): RequestHead {
+  /** All servers check MD5, but it requires another pass over the body. */
+  async #checksumOf(body: Body, name: string): Promise<Headers> {
+    if (this.#sendsCrc && this.dialect.checksCrc) {
+      const crc = Buffer.alloc(4)
+      crc.writeUInt32BE(body.crc)
+      return { 'x-amz-checksum-crc32': crc.toString('base64') }
+    }
+    const hash = createHash('md5')
+    for await (const chunk of checkedChunks(body, name)) {
+      hash.update(chunk)
+      this.#calls.check()
+    }
+    return { 'content-md5': hash.digest('base64') }
+  }
+
+  #signed({ kind, target, headers: own }: S3Request<unknown>, access: Access): RequestHead {
+    const { url, region, keys } = access
     const headers = {
       ...own,
       host: url.host,
       'user-agent': 'ternmq',
       'x-amz-date': new Date(this.#parts.clock.nowMs()).toISOString().replace(/[:-]|\.\d+/g, ''),
-      // the signed CRC protects a body against damage, at a fraction of the CPU time of SHA-256
+      // the signed checksum protects a body against damage, at a fraction of the CPU time of SHA-256
       'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
     }
-    const path = this.#pathOf(target, url.pathname)
-    return this.#packages.sign({ service: 's3', region, method: KINDS[kind].method, path, headers }, keys)
+    const head = { method: METHODS[kind], path: this.#pathOf(target, url.pathname), headers }
+    if (Object.keys(GOOGLE.condition).every((name) => name in headers)) return signedForGoogle(head, access)
+    return this.#packages.sign({ ...head, service: 's3', region }, keys)
   }
 
   #pathOf(target: S3Request<unknown>['target'], bucketPath: string): string {
