@@ -45,4 +45,16 @@ describe('the ports for OpenWire and STOMP', () => {
       assert.equal((await once(socket, 'close'))[0], 1000)
     }
   })
+
+  it('close a WebSocket with the code of its client, or with 1007 for text that is not UTF-8', async (t) => {
+    const system = await TestSystem.start(t, { settings: { stompListenPort: '0' } })
+    const closeAfter = async (act: (socket: WebSocket) => void): Promise<string> => {
+      const socket = new WebSocket(`ws://${system.addressOf('stomp')}`)
+      await once(socket, 'open')
+      act(socket)
+      return (await once(socket, 'close')).join()
+    }
+    assert.equal(await closeAfter((socket) => socket.close(4001, 'logout')), '4001,logout')
+    assert.equal(await closeAfter((socket) => socket.send(Buffer.of(0xff), { binary: false })), '1007,')
+  })
 })

@@ -4,10 +4,19 @@
 //     mask:uint32                                     only from clients
 //     payload
 
+import { isUtf8 } from 'node:buffer'
+import { Utf8Check } from './utf8-check.ts'
+
 export const Opcode = { CONTINUATION: 0, TEXT: 1, BINARY: 2, CLOSE: 8, PING: 9, PONG: 10 } as const
 
 /** RFC 6455 §7.4.1 */
-export const CloseCode = { NORMAL: 1000, PROTOCOL_ERROR: 1002, UNSUPPORTED: 1003, TOO_BIG: 1009 } as const
+export const CloseCode = {
+  NORMAL: 1000,
+  PROTOCOL_ERROR: 1002,
+  UNSUPPORTED: 1003,
+  NOT_UTF8: 1007,
+  TOO_BIG: 1009,
+} as const
 
 const FIN = 0x80
 const MASKED = 0x80
@@ -39,18 +48,22 @@ export class FrameReader {
   ping: Buffer | undefined
   /** Set after a close frame or an invalid frame. Nothing is read from then on. */
   closeCode: number | undefined
-  readonly #acceptsText: boolean
+  /** The payload of a valid close frame: nothing, or a code and a reason. */
+  close: Buffer | undefined
+  /** Undefined if text is not accepted. */
+  readonly #utf8: Utf8Check | undefined
   readonly #head = Buffer.alloc(HEAD_BYTES_MAX)
   #headBytes = 0
   #leftBytes = 0
   /** Rotated so that its lowest byte applies to the next one. */
   #mask = 0
   #isInMessage = false
-  /** The payload of the present ping or pong. */
+  #isText = false
+  /** The payload of the present control frame. */
   #control: Buffer | undefined
 
   constructor(acceptsText: boolean) {
-    this.#acceptsText = acceptsText
+    this.#utf8 = acceptsText ? new Utf8Check() : undefined
   }
 
   /** Moves the data of the frames to the start of the chunk, and returns its length. */
@@ -63,10 +76,10 @@ export class FrameReader {
       else if (control) this.#unmask(chunk, at, control, control.length - this.#leftBytes)
       else {
         this.#unmask(chunk, at, chunk, dataBytes)
-        dataBytes += bytes
+        dataBytes = this.#isText ? this.#textEnd(chunk, dataBytes, dataBytes + bytes) : dataBytes + bytes
       }
       at += bytes
-      if (this.#control && this.#leftBytes === 0) this.#endControl()
+      if (this.#leftBytes === 0 && this.#headBytes === 0) this.#endFrame()
     }
     return dataBytes
   }
@@ -83,18 +96,21 @@ export class FrameReader {
     else if (length === 126) this.#leftBytes = head.readUInt16BE(2)
     else if (head.readUInt32BE(2) === 0) this.#leftBytes = head.readUInt32BE(6)
     else this.closeCode = CloseCode.TOO_BIG
-    if (head.readUInt8(0) >= (FIN | Opcode.PING)) this.#control = Buffer.alloc(length)
-    else this.#isInMessage = head.readUInt8(0) < FIN
+    const first = head.readUInt8(0)
+    if (first >= (FIN | Opcode.CLOSE)) this.#control = Buffer.alloc(length)
+    else {
+      if (!this.#isInMessage) this.#isText = (first & ~FIN) === Opcode.TEXT
+      this.#isInMessage = first < FIN
+    }
   }
 
   #closeCodeOf(first: number, second: number): number | undefined {
     if (second < MASKED) return CloseCode.PROTOCOL_ERROR
-    if (first === (FIN | Opcode.CLOSE)) return CloseCode.NORMAL
     // with a reserved bit, it is no known opcode
     const opcode = first & ~FIN
-    if (opcode === Opcode.TEXT && !this.#acceptsText) return CloseCode.UNSUPPORTED
+    if (opcode === Opcode.TEXT && !this.#utf8) return CloseCode.UNSUPPORTED
     const isValid =
-      opcode === Opcode.PING || opcode === Opcode.PONG
+      opcode >= Opcode.CLOSE && opcode <= Opcode.PONG
         ? first >= FIN && second - MASKED <= SHORT_MAX
         : opcode <= Opcode.BINARY && this.#isInMessage === (opcode === Opcode.CONTINUATION)
     return isValid ? undefined : CloseCode.PROTOCOL_ERROR
@@ -111,8 +127,32 @@ export class FrameReader {
     this.#leftBytes -= bytes
   }
 
-  #endControl(): void {
-    if (this.#head[0] === (FIN | Opcode.PING)) this.ping = this.#control
-    this.#control = undefined
+  /** Text counts up to its first invalid byte, so the result does not depend on the chunks. */
+  #textEnd(data: Buffer, from: number, end: number): number {
+    const validEnd = this.#utf8?.validEnd(data, from, end) ?? from
+    if (validEnd < end) this.closeCode = CloseCode.NOT_UTF8
+    return validEnd
   }
+
+  #endFrame(): void {
+    const control = this.#control
+    this.#control = undefined
+    if (!control) {
+      if (this.#isText && !this.#isInMessage && this.#utf8?.isInCharacter)
+        this.closeCode ??= CloseCode.NOT_UTF8
+    } else if (this.#head[0] === (FIN | Opcode.PING)) this.ping = control
+    else if (this.#head[0] === (FIN | Opcode.CLOSE)) {
+      this.closeCode = verdictOfClose(control)
+      if (this.closeCode === CloseCode.NORMAL) this.close = control
+    }
+  }
+}
+
+/** RFC 6455 §7.4, with the codes up to 1014 that IANA has added. 1004 to 1006 are never sent. */
+function verdictOfClose(payload: Buffer): number {
+  if (payload.length === 0) return CloseCode.NORMAL
+  const code = payload.length > 1 ? payload.readUInt16BE() : 0
+  const isKnown = (code >= 1000 && code <= 1003) || (code >= 1007 && code <= 1014)
+  if (!isKnown && (code < 3000 || code > 4999)) return CloseCode.PROTOCOL_ERROR
+  return isUtf8(payload.subarray(2)) ? CloseCode.NORMAL : CloseCode.NOT_UTF8
 }

@@ -47,7 +47,8 @@ export class OptionalWebSocket extends WrappedConnection implements ConnectionEv
   override end(): void {
     if (this.#state instanceof FrameReader && !this.#written?.isInFrame) {
       const code = this.#state.closeCode ?? CloseCode.NORMAL
-      this.inner.write(frameOf(Opcode.CLOSE, 2, Buffer.of(code >> 8, code & 0xff)))
+      const payload = this.#state.close ?? Buffer.of(code >> 8, code & 0xff)
+      this.inner.write(frameOf(Opcode.CLOSE, payload.length, payload))
     }
     this.#state = 'ended'
     this.inner.end()

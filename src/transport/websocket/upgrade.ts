@@ -11,13 +11,13 @@ const REQUEST_BYTES_MAX = 64 * 1024
 /** The rest of a longer line, such as one with cookies, is skipped. An origin has less than 300. */
 const LINE_BYTES_MAX = 512
 
-const USED_HEADER = /^(host|origin|upgrade|sec-websocket-(?:key|protocol|version)):(.*)/is
+const USED_HEADER = /^(connection|host|origin|upgrade|sec-websocket-(?:key|protocol|version)):(.*)/is
 
 /** How a protocol uses WebSocket. */
 export interface WebSocketRules {
   /** A client may also name none. */
   readonly subprotocols: readonly string[]
-  /** Whether text frames count as data too. The protocol must then check their encoding. */
+  /** Whether text frames count as data too. They must be UTF-8. */
   readonly acceptsText: boolean
   /** Whether the protocol writes the heads of its frames (`frameOf`). Default: each write is a binary message. */
   readonly writesFrames?: boolean
@@ -59,8 +59,12 @@ export class UpgradeRequest {
     const [key, origin] = [header('sec-websocket-key'), header('origin')]
     if (this.#bytes > REQUEST_BYTES_MAX)
       return refused('431 Request Header Fields Too Large', `the request exceeds ${REQUEST_BYTES_MAX} bytes`)
-    if (!/^websocket$/i.test(header('upgrade')) || header('sec-websocket-version') !== VERSION || key === '')
+    if (!/^websocket$/i.test(header('upgrade')) || header('sec-websocket-version') !== VERSION)
       return refused('426 Upgrade Required', `this port serves no HTTP but WebSocket version ${VERSION}`)
+    if (!/(^|,)\s*upgrade\s*(,|$)/i.test(header('connection')))
+      return refused('400 Bad Request', 'the header Connection must list Upgrade. A proxy has to set it too')
+    if (!/^[A-Za-z\d+/]{22}==$/.test(key))
+      return refused('400 Bad Request', 'Sec-WebSocket-Key must be 16 bytes in base64')
     if (!isAllowedOrigin({ origin, host: header('host') }, connection, rules.origins()))
       return refused('403 Forbidden', `origin ${JSON.stringify(origin)} is not in ${rules.originsSetting}`)
     const offered = header('sec-websocket-protocol').split(/\s*,\s*/)
