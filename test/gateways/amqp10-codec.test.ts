@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import fc from 'fast-check'
 import rhea from 'rhea'
 import { MqError } from '#ternmq/base/errors.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { QueueMessage } from '#ternmq/broker/queues/model/queue-message.ts'
 import { Reader } from '#ternmq/gateways/amqp10/codec/reader.ts'
+import { checkValue, readValue } from '#ternmq/gateways/amqp10/codec/values.ts'
 import { Writer } from '#ternmq/gateways/amqp10/codec/writer.ts'
 import { addressOf, destinationOf, kindCodeOf } from '#ternmq/gateways/amqp10/message/addresses.ts'
 import { amqp10Format as format } from '#ternmq/gateways/amqp10/message/amqp10-format.ts'
@@ -93,6 +95,7 @@ function stored(bytes: Buffer): QueueMessage {
     checked: (address) => address,
     note: () => undefined,
     signs: () => true,
+    admitBytelessItems: () => undefined,
   }).read(new Reader(bytes), 0).message
 }
 
@@ -106,6 +109,74 @@ function delivered(message: QueueMessage): Buffer[] {
     return writer.raw(buffer, at, end).bytes
   })
 }
+
+/** An array32 without its own code. @param items their constructor and their bytes */
+function arrayOf(count: number, items: string): string {
+  return [4 + items.length / 2, count].map((each) => each.toString(16).padStart(8, '0')).join('') + items
+}
+
+function withProperties(...values: string[]): Buffer {
+  const writer = new Writer().map(0x74)
+  for (const [at, value] of values.entries()) writer.text(`p${at}`).encoded(Buffer.from(value, 'hex'))
+  return writer.end().descriptor(0x77).null().bytes
+}
+
+describe('an array whose items take no bytes', () => {
+  it('has the items that rhea reads, and is delivered and converted', () => {
+    for (const items of ['40', '41', '42', '43', '44', '45']) {
+      const bytes = withProperties(`e00205${items}`, `f0${arrayOf(4000, items)}`)
+      const sent = codec.decode(bytes).application_properties
+      assert.equal(sent?.p1.length, 4000)
+      for (const got of delivered(stored(bytes)))
+        assert.deepEqual(codec.decode(got).application_properties, sent)
+    }
+  })
+
+  it('shares one limit with all others of a head, and is only bytes in a body above it', () => {
+    const half = arrayOf(3000, '41')
+    for (const values of [
+      [`f0${arrayOf(2 ** 32 - 1, '40')}`],
+      [`f0${half}`, `f0${half}`],
+      [`f0${arrayOf(2, `f0${half}${half}`)}`],
+    ]) {
+      assert.throws(() => stored(withProperties(...values)), /more than 4096 items that take no bytes/)
+      const body = Buffer.from(values.map((value) => `005376${value}`).join(''), 'hex')
+      assert.deepEqual(format.bodyOf(stored(body)), { kind: 'bytes', bytes: body })
+    }
+    assert.deepEqual(format.bodyOf(stored(Buffer.from('005377e0020242', 'hex'))), {
+      kind: 'stream',
+      items: [false, false],
+    })
+    for (const value of ['e00105', 'e003055001', 'c0020541', 'e003054141'])
+      assert.throws(() => stored(withProperties(value)), { kind: 'badFrame' }, value)
+  })
+
+  it('is refused, or has few more values than bytes at any depth', () => {
+    const { array } = fc.letrec<{ array: [hex: string, values: number] }>((tie) => ({
+      array: fc.oneof(
+        { maxDepth: 4 },
+        fc
+          .tuple(fc.oneof(fc.nat(3000), fc.nat(9)), fc.constantFrom('40', '41', '45', '00530143'))
+          .map(([count, items]): [string, number] => [arrayOf(count, items), 1 + count]),
+        fc
+          .array(tie('array'), { maxLength: 5 })
+          .map((inner): [string, number] => [
+            arrayOf(inner.length, `f0${inner.map(([hex]) => hex).join('')}`),
+            inner.reduce((sum, [, values]) => sum + values, 1),
+          ]),
+      ),
+    }))
+    const countOf = (value: unknown): number =>
+      Array.isArray(value) ? value.reduce((sum, each) => sum + countOf(each), 1) : 1
+    const property = fc.property(array, ([hex, values]) => {
+      const bytes = Buffer.from(`f0${hex}`, 'hex')
+      for (const read of [() => checkValue(new Reader(bytes)), () => countOf(readValue(new Reader(bytes)))])
+        if (values <= 4096) assert.equal(read(), values)
+        else if (values > 4096 + bytes.length) assert.throws(read, /take no bytes/)
+    })
+    fc.assert(property, { seed: SEED, numRuns: 3 * ROUNDS })
+  })
+})
 
 describe('the messages of AMQP 1.0', () => {
   it('are for rhea what it has encoded, with the destination and expiry of the broker', () => {

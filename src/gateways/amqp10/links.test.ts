@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { RELEASE } from '../../base/release.ts'
 import { OPERATOR } from '../../broker/exchanges/model/clients.ts'
 import { D } from './codec/descriptors.ts'
 import { Writer } from './codec/writer.ts'
@@ -27,6 +28,31 @@ function inParts(id: number, bodyBytes: number): Buffer[] {
 }
 
 describe('a link of AMQP 1.0', () => {
+  it('takes an annotation with more items than bytes only if all replicas can read it', async (t) => {
+    const flags = Buffer.from('e0020541', 'hex')
+    const annotated = new Writer()
+      .map(D.messageAnnotations)
+      .symbol('x-opt-flags')
+      .encoded(flags)
+      .end()
+      .raw(A).bytes
+    for (const [level, outcome] of [
+      [11, 'rejected amqp:not-implemented'],
+      [12, 'accepted'],
+    ] as const) {
+      const amqp = await TestAmqp10.open(t)
+      const { features } = amqp.test.broker.store
+      features.admit({ ...RELEASE, level })
+      const client = await amqp.connect()
+      client.write(transfer(0, new Writer().descriptor(D.amqpValue).encoded(flags).bytes))
+      await amqp.expect(client, 'disposition 0..0 accepted')
+      assert.ok(!features.state.used.includes('queue-rules'))
+      client.write(transfer(1, annotated))
+      await amqp.expect(client, `disposition 1..1 ${outcome}`)
+      assert.equal(features.state.used.includes('queue-rules'), level === 12)
+    }
+  })
+
   it('settles ranges, also where ids wrap, and renews its credit', async (t) => {
     const amqp = await TestAmqp10.open(t)
     const client = await amqp.connect()

@@ -6,6 +6,9 @@ import { isText, narrow, T, WIDE } from './type-codes.ts'
 
 export const NO_BYTES: Buffer = Buffer.alloc(0)
 
+/** An array of null, true, false, zero or empty lists needs no bytes for its items, so ten bytes can announce billions. */
+const BYTELESS_ITEMS_MAX = 4096
+
 /** By code: the bytes of a value, or of its size. -1 for an unknown code. */
 const WIDTHS = new Int8Array(256).fill(-1)
 for (const code of Object.values(T))
@@ -21,8 +24,13 @@ export class Reader {
   at: number
   /** The number of items that a reader from `contentOf` should have. */
   count = 0
+  /** By how many items the arrays that were entered exceed their bytes, at all depths. */
+  bytelessCount = 0
+  /** The outermost reader, which has that count. Undefined in that reader. */
+  readonly #outer: Reader | undefined
 
-  constructor(buffer = NO_BYTES, at = 0, end = buffer.length) {
+  constructor(buffer = NO_BYTES, at = 0, end = buffer.length, outer?: Reader) {
+    this.#outer = outer
     this.buffer = buffer
     this.at = at
     this.end = end
@@ -165,9 +173,15 @@ export class Reader {
 
   /** @param code of a list, a map or an array */
   contentOf(code: number): Reader {
-    const items = new Reader(this.buffer, this.pass(code), this.at)
+    const outer = this.#outer ?? this
+    const items = new Reader(this.buffer, this.pass(code), this.at, outer)
     items.count = items.#size(code)
-    if (items.count > items.end - items.at) throw undecodable('a value has more items than bytes')
+    const excess = items.count - (items.end - items.at)
+    if (excess <= 0) return items
+    if (code < T.array8 || !items.hasMore) throw undecodable('a value has more items than bytes')
+    outer.bytelessCount += excess
+    if (outer.bytelessCount > BYTELESS_ITEMS_MAX)
+      throw undecodable(`arrays have more than ${BYTELESS_ITEMS_MAX} items that take no bytes`)
     return items
   }
 

@@ -1,3 +1,4 @@
+import { QUEUE_RULES } from '../../../base/release.ts'
 import { HostError, titleOf } from '../../../broker/exchanges/model/host-error.ts'
 import type { Address } from '../../../protocol/jms/address.ts'
 import { exchangeOf, keyOf } from '../../../protocol/jms/destination.ts'
@@ -20,6 +21,10 @@ export class ProducerLink extends IncomingLink {
 
   note(request: string): void {
     this.channel.container.note(request)
+  }
+
+  admitBytelessItems(): void {
+    this.client.parts.broker.store.features.use(QUEUE_RULES)
   }
 
   signs(userId: string, isRabbitAddress: boolean): boolean {

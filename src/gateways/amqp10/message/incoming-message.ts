@@ -42,6 +42,8 @@ interface Owner {
   checked(address: Address): Address
   /** Gets what has no effect. */
   note(request: string): void
+  /** Is called for a head with an array of more items than bytes, which 0.12.0 cannot read. @throws MqError */
+  admitBytelessItems(): void
 }
 
 /** Checks the messages of a link, so that `amqp10Format` can read them, and finds what the broker needs. */
@@ -77,6 +79,7 @@ export class IncomingMessage implements Sending {
       )
     while (payload.at < bodyAt) checkValue(payload)
     checkBody(payload)
+    if (payload.bytelessCount > 0) this.#owner.admitBytelessItems()
     message.format = AMQP10_FORMAT
     message.setHead(buffer, at, bodyAt)
     message.setBody(buffer, bodyAt, end)
