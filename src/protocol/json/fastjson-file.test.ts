@@ -26,6 +26,13 @@ describe('readFastJsonFile', () => {
       assert.deepEqual(runToEnd(readFastJsonFile(Buffer.from(text), pieceBytes)), readFastJson(text))
   })
 
+  it('names the line of a mistake, for pieces of any size', () => {
+    const text = '{\n"ü": {\n"a": [1, 2],\n"b": [3,],\n"c": 4\n}\n}'
+    assert.throws(() => readFastJson(text), /in line 4\b/)
+    for (let pieceBytes = 1; pieceBytes < 50; pieceBytes++)
+      assert.throws(() => runToEnd(readFastJsonFile(Buffer.from(text), pieceBytes)), /in line 4\b/)
+  })
+
   it('rejects invalid content wherever a piece ends', () => {
     for (const text of [
       '{"a":1,}',

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
-import { FAST_JSON_LIMITS, type FastJson, type FastJsonLimits, readFastJson } from './fastjson.ts'
+import { FAST_JSON_LIMITS, type FastJson, type FastJsonLimits, lineAt, readFastJson } from './fastjson.ts'
 
 /** Files written by this program are never rejected because of their size. */
 const NO_LIMITS = { depthMax: 64, valuesMax: Number.POSITIVE_INFINITY }
@@ -203,11 +203,12 @@ class PieceReader {
   }
 
   #parse(from: number, end: number, before = '', behind = ''): FastJson {
-    return readFastJson(before + this.#content.toString('utf8', from, end) + behind, this.#limits)
+    const text = before + this.#content.toString('utf8', from, end) + behind
+    return readFastJson(text, this.#limits, undefined, () => lineAt(this.#content, from))
   }
 
   #fault(at: number, what: string): MqError {
-    return new MqError('badBody', `invalid JSON at byte ${at}: ${what}`)
+    return new MqError('badBody', `invalid JSON in line ${lineAt(this.#content, at)}, at byte ${at}: ${what}`)
   }
 }
 

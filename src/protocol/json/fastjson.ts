@@ -45,14 +45,23 @@ export const FAST_JSON_LIMITS: FastJsonLimits = { depthMax: 16, valuesMax: 2_000
  * Parses the output of RocketMQ's fastjson. In addition to JSON it allows unquoted numbers and
  * identifiers as keys, objects as keys (`{{"queueId":0}:1}`), and strings in single quotes. If a
  * field occurs twice, the last value is used.
+ * @param firstLine returns the line at which the text begins in its file
  * @throws MqError badBody with the position, if the text is invalid or exceeds a limit
  */
 export function readFastJson(
   text: string,
   limits: FastJsonLimits = FAST_JSON_LIMITS,
   count: ValueCount = { values: 0 },
+  firstLine?: () => number,
 ): FastJson {
-  return new FastJsonParser(text, limits, count).parse()
+  return new FastJsonParser(text, limits, count, firstLine).parse()
+}
+
+/** The line of an offset, from 1. */
+export function lineAt(text: string | Buffer, offset: number): number {
+  let line = 1
+  for (let at = text.indexOf('\n'); at >= 0 && at < offset; at = text.indexOf('\n', at + 1)) line++
+  return line
 }
 
 const TAB = 9
@@ -105,8 +114,10 @@ class FastJsonParser {
   #at = 0
   #depth = 0
   readonly #count: ValueCount
+  readonly #firstLine: (() => number) | undefined
 
-  constructor(text: string, limits: FastJsonLimits, count: ValueCount) {
+  constructor(text: string, limits: FastJsonLimits, count: ValueCount, firstLine?: () => number) {
+    this.#firstLine = firstLine
     this.#count = count
     this.#text = text
     this.#limits = limits
@@ -311,7 +322,9 @@ class FastJsonParser {
   }
 
   #fault(what: string): MqError {
-    return new MqError('badBody', `invalid JSON at character ${this.#at}: ${what}`)
+    const line = (this.#firstLine?.() ?? 1) + lineAt(this.#text, this.#at) - 1
+    const place = line > 1 ? `in line ${line}` : `at character ${this.#at}`
+    return new MqError('badBody', `invalid JSON ${place}: ${what}`)
   }
 }
 

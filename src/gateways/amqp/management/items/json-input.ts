@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer'
-import { MqError, messageOf } from '../../../../base/errors.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { writtenJson } from '../../../../base/written/json.ts'
 import {
   encodingOf,
   MISREAD,
@@ -31,12 +32,7 @@ export function readJson(file: WrittenFile): WatchedFields {
   )
   if (limit) throw fault(`JSON may have ${limit}`)
   if (!/^\s*\{/.test(text)) throw fault('a JSON object must begin with {', text.search(/\S/))
-  try {
-    return new WatchedFields(JSON.parse(text), file.path)
-  } catch (error) {
-    const at = Number(/position (\d+)/.exec(messageOf(error))?.[1])
-    throw fault('invalid JSON. Look for a comment, a comma before a bracket, or a missing end', at)
-  }
+  return new WatchedFields(writtenJson(text, fault) as FastJson, file.path)
 }
 
 /** Knows which of its fields no code has asked for. These have no effect. */
