@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs'
 import type { BodySchemas } from '../admin/schemas/body-schemas.ts'
 import { httpGet } from '../base/host/real/http-calls.ts'
 import { readWrittenFile } from '../base/host/real/written-file.ts'
@@ -9,7 +10,13 @@ export function schemasOf(path: string | undefined, clock: Clock): (() => Promis
   let loading: Promise<BodySchemas> | undefined
   return () => {
     loading ??= import('../admin/schemas/operator-schemas.ts').then(
-      ({ OperatorSchemas }) => new OperatorSchemas(path, { clock, get: httpGet, readFile: readWrittenFile }),
+      ({ OperatorSchemas }) =>
+        new OperatorSchemas(path, {
+          clock,
+          get: httpGet,
+          readFile: readWrittenFile,
+          listFolder: readdirSync,
+        }),
     )
     return loading
   }

@@ -1,4 +1,5 @@
 import avro from 'avsc'
+import type { AvroNames } from './avro-names.ts'
 import type { Allowance, Field } from './body-schemas.ts'
 import { spend, undecodable } from './budget.ts'
 import { decimalText, doubleValue, floatValue, hexText, instantText, utf8Text } from './readable-values.ts'
@@ -39,9 +40,11 @@ export class Logical extends types.LogicalType {
 export class AvroReader {
   readonly #bytes: Buffer
   readonly #allowance: Allowance
+  readonly #names: AvroNames
   #at = 0
 
-  constructor(bytes: Buffer, allowance: Allowance) {
+  constructor(bytes: Buffer, allowance: Allowance, names: AvroNames) {
+    this.#names = names
     this.#bytes = bytes
     this.#allowance = allowance
   }
@@ -59,19 +62,19 @@ export class AvroReader {
     const inner = (each: avro.Type): Field => this.#value(each, depth + 1)
     if (type instanceof Logical) return this.#logical(type)
     if (type instanceof types.RecordType)
-      return Object.fromEntries(type.fields.map((field) => [this.#named(field.name), inner(field.type)]))
+      return Object.fromEntries(type.fields.map((field) => [this.#real(field.name), inner(field.type)]))
     if (type instanceof types.ArrayType) return this.#blocks(() => inner(type.itemsType))
     if (type instanceof types.MapType)
       return Object.fromEntries(
         this.#blocks(() => [utf8Text(this.#sized(type)), inner(type.valuesType as avro.Type)]),
       )
-    if (type instanceof types.EnumType) return this.#named(this.#chosen(type.symbols, 'an enum'))
+    if (type instanceof types.EnumType) return this.#real(this.#chosen(type.symbols, 'an enum'))
     if (!(type instanceof types.WrappedUnionType)) return this.#primitive(type)
     const branch = this.#chosen(type.types, 'a union')
     const isOptional = type.types.length <= 2 && type.types.some(({ typeName }) => typeName === 'null')
     const value = this.#value(branch, depth)
     // the name of the branch is shown where the value alone may be ambiguous
-    return isOptional || value === null ? value : { [this.#named(branch.branchName ?? '')]: value }
+    return isOptional || value === null ? value : { [this.#real(branch.branchName ?? '')]: value }
   }
 
   #primitive(type: avro.Type): Field {
@@ -125,6 +128,10 @@ export class AvroReader {
     const item = items[index]
     if (item === undefined) throw undecodable(`${what} has no value number ${index}`)
     return item
+  }
+
+  #real(name: string): string {
+    return this.#named(this.#names.real(name))
   }
 
   #named(text: string): string {

@@ -47,4 +47,6 @@ export interface SchemaSources {
   readonly get: Get
   /** @throws the error of the disk */
   readFile(path: string): Buffer
+  /** The names in a folder. @throws the error of the disk */
+  listFolder(path: string): readonly string[]
 }

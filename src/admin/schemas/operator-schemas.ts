@@ -1,6 +1,7 @@
 import { basename, resolve } from 'node:path'
 import { errnoOf, messageOf } from '../../base/errors.ts'
 import { type WrittenFile, writtenText } from '../../base/written/text.ts'
+import { avroImports } from './avro-imports.ts'
 import type { Allowance, BodySchemas, Decoded, Origin, SchemaSources } from './body-schemas.ts'
 import { undecodable } from './budget.ts'
 import { SCHEMA_CHARACTERS_MAX, type Schema, type SchemaText } from './schema.ts'
@@ -41,7 +42,7 @@ export class OperatorSchemas implements BodySchemas {
       const content = await this.#content()
       const file = names.map((name) => content[kind].get(name)?.[part]).find(Boolean)
       const [id, registry] = [schemaIdOf(bytes), this.#registry]
-      if (!file && !(registry && id)) return undefined
+      if (!file && !(registry && id)) return mistakeOf(content.registry)
       if ('cut' in given) throw undecodable('only the start of the body is loaded')
       if (bytes.length > BODY_BYTES_MAX) throw undecodable('it is larger than 1 MiB')
       // plain Avro can begin with a zero byte too, so the file comes first
@@ -55,7 +56,8 @@ export class OperatorSchemas implements BodySchemas {
     }
   }
 
-  async #plain(file: SchemaFile, bytes: Buffer, allowance: Allowance): Promise<Decoded> {
+  async #plain(file: SchemaFile | Error, bytes: Buffer, allowance: Allowance): Promise<Decoded> {
+    if (file instanceof Error) throw file
     const schema = await this.#files.get(JSON.stringify(file), () => this.#load(file))
     return matched(basename(file.path), () => schema.plain(bytes, allowance))
   }
@@ -69,8 +71,9 @@ export class OperatorSchemas implements BodySchemas {
 
   async #readContent(): Promise<SchemasFile> {
     const content = readSchemasFile(this.#fileIfThere(this.#path) ?? missing(this.#path))
-    if (JSON.stringify(content.registry) !== JSON.stringify(this.#registry?.access))
-      this.#registry = content.registry && new SchemaRegistry(content.registry, this.#sources)
+    const access = content.registry instanceof Error ? undefined : content.registry
+    if (JSON.stringify(access) !== JSON.stringify(this.#registry?.access))
+      this.#registry = access && new SchemaRegistry(access, this.#sources)
     return content
   }
 
@@ -89,19 +92,28 @@ export class OperatorSchemas implements BodySchemas {
         undefined,
       )
     const main = textOf(path) ?? missing(path)
+    const defining = avroImports(importPaths, {
+      list: (folder) => ifThere(folder, () => this.#sources.listFolder(folder)) ?? [],
+      peek: (name) => this.#fileIfThere(name),
+      take: textOf,
+    })
     const schema = /\.proto$/i.test(path)
       ? (await import('./protobuf-schema.ts')).protobufSchema(main, imported, type)
-      : (await import('./avro-schema.ts')).avroSchema(main, [], type)
+      : (await import('./avro-schema.ts')).avroSchema(main, [], type, defining)
     return { schema, characters }
   }
 
   #fileIfThere(path: string): WrittenFile | undefined {
-    try {
-      return { path, content: this.#sources.readFile(path), kind: 'invalidParameter' }
-    } catch (cause) {
-      if (errnoOf(cause) === 'ENOENT') return undefined
-      throw undecodable(`cannot read ${basename(path)}: ${errnoOf(cause) ?? messageOf(cause)}`, cause)
-    }
+    return ifThere(path, () => ({ path, content: this.#sources.readFile(path), kind: 'invalidParameter' }))
+  }
+}
+
+function ifThere<Result>(path: string, read: () => Result): Result | undefined {
+  try {
+    return read()
+  } catch (cause) {
+    if (errnoOf(cause) === 'ENOENT' || errnoOf(cause) === 'ENOTDIR') return undefined
+    throw undecodable(`cannot read ${basename(path)}: ${errnoOf(cause) ?? messageOf(cause)}`, cause)
   }
 }
 
@@ -122,6 +134,10 @@ function matched(schema: string, read: () => Decoded): Decoded {
   } catch (cause) {
     throw undecodable(`it cannot be read with ${schema}: ${messageOf(cause)}`, cause)
   }
+}
+
+function mistakeOf(part: unknown): Decoded | undefined {
+  return part instanceof Error ? failure(part) : undefined
 }
 
 function failure(error: unknown): Decoded {

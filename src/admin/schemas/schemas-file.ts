@@ -1,4 +1,5 @@
 import { dirname, resolve } from 'node:path'
+import { MqError } from '../../base/errors.ts'
 import type { WrittenFile } from '../../base/written/text.ts'
 import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
 import type { Origin } from './body-schemas.ts'
@@ -12,11 +13,12 @@ export interface SchemaFile {
   readonly importPaths: readonly string[]
 }
 
-type Mapped = ReadonlyMap<string, Readonly<Record<Origin['part'], SchemaFile | undefined>>>
+type Entry = { readonly [Part in Origin['part']]?: SchemaFile | Error | undefined }
+type Mapped = ReadonlyMap<string, Entry>
 
-/** The content of the file that `schemasFile` names. */
+/** The content of the file that `schemasFile` names. A wrong part is an error in its place, so that the others work. */
 export interface SchemasFile extends Readonly<Record<Origin['kind'], Mapped>> {
-  readonly registry: RegistryAccess | undefined
+  readonly registry: RegistryAccess | Error | undefined
 }
 
 /** @throws MqError with line and column, and without values */
@@ -28,23 +30,40 @@ export function readSchemasFile(file: WrittenFile): SchemasFile {
     'queues',
     'importPaths',
   ])
-  const folders = importPaths.list().map((each) => resolve(folder, each.text()))
+  const folders = orMistake(() => importPaths.list().map((each) => resolve(folder, each.text())))
   const fileOf = (schema: YamlValue, type?: YamlValue): SchemaFile | undefined => {
     if (!schema.given && !type?.given) return undefined
     const path = resolve(folder, schema.text())
     if (!/\.(avsc|json|proto)$/i.test(path)) throw schema.error('must end with .avsc, .json or .proto')
+    if (folders instanceof Error) throw folders
     return { path, type: type?.given?.text(), importPaths: [...folders, folder, dirname(path)] }
   }
-  const mapped = (table: YamlValue): Mapped =>
-    new Map(
-      [...table.table()].map(([name, entry]) => {
-        if (!entry.given) throw entry.error('needs the path of a schema file')
-        if (entry.kind === 'text') return [name, { body: fileOf(entry), key: undefined }]
-        const { schema, type, keySchema, keyType } = entry.fields(['schema', 'type', 'keySchema', 'keyType'])
-        return [name, { body: fileOf(schema, type), key: fileOf(keySchema, keyType) }]
+  const entryOf = (entry: YamlValue): Entry => {
+    if (!entry.given) throw entry.error('needs the path of a schema file')
+    if (entry.kind === 'text') return { body: fileOf(entry) }
+    const { schema, type, keySchema, keyType } = entry.fields(['schema', 'type', 'keySchema', 'keyType'])
+    return { body: orMistake(() => fileOf(schema, type)), key: orMistake(() => fileOf(keySchema, keyType)) }
+  }
+  const mapped = (table: YamlValue): Mapped => {
+    const mistakes = new Map<string, Error>()
+    return new Map(
+      [...table.table((name, error) => mistakes.set(name, error))].map(([name, value]) => {
+        const entry = mistakes.get(name) ?? orMistake(() => entryOf(value))
+        return [name, entry instanceof Error ? { body: entry } : entry]
       }),
     )
-  return { registry: registry.given && accessOf(registry), topics: mapped(topics), queues: mapped(queues) }
+  }
+  const access = registry.given && orMistake(() => accessOf(registry))
+  return { registry: access, topics: mapped(topics), queues: mapped(queues) }
+}
+
+function orMistake<Result>(read: () => Result): Result | Error {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof MqError) return error
+    throw error
+  }
 }
 
 function accessOf(registry: YamlValue): RegistryAccess {

@@ -125,8 +125,11 @@ export class YamlValue {
     })
   }
 
-  /** Empty if it is not given. */
-  table(): Map<string, YamlValue> {
+  /**
+   * Empty if it is not given.
+   * @param onRepeated gets the error for a name that is given twice. Default: throws it
+   */
+  table(onRepeated: (name: string, error: MqError) => void = refuse): Map<string, YamlValue> {
     const node = this.#node
     if (!isMap(node) && this.given) throw this.#mustBe('a table, with "name: value" in each line')
     const table = new Map<string, YamlValue>()
@@ -140,7 +143,7 @@ export class YamlValue {
       const name = String(key.value)
       const value = this.#child(name, this.#file.resolve(pair.value), offset)
       if (name.includes(MISREAD)) throw value.error(`cannot be read: ${SAVE_AS_UTF8}`)
-      if (table.has(name)) throw value.error('is given twice')
+      if (table.has(name)) onRepeated(name, value.error('is given twice'))
       table.set(name, value)
     }
     return withMerged(table)
@@ -188,6 +191,10 @@ export class YamlValue {
     const name = terminalText(key.slice(0, NAME_LENGTH_MAX))
     return new YamlValue(this.#file, node, this.#name === '' ? name : `${this.#name}.${name}`, offset)
   }
+}
+
+function refuse(_: string, error: MqError): never {
+  throw error
 }
 
 /** Replaces the key `<<` by the entries of its tables, unless the table has them itself. */

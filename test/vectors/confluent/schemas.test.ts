@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { Dialects } from '#ternmq/admin/dialects/dialects.ts'
@@ -41,6 +42,10 @@ class Setup {
   readonly schemas = new OperatorSchemas(`${FOLDER}/schemas.yaml`, {
     clock: this.clock,
     readFile: (path) => Buffer.from(this.files.get(path.slice(FOLDER.length + 1)) ?? readFileSync(path)),
+    listFolder: (folder) =>
+      [...this.files.keys()]
+        .filter((name) => dirname(`${FOLDER}/${name}`) === folder)
+        .map((name) => basename(name)),
     get: (url, options) => {
       this.asked.push(url.href)
       return this.get(url, options)
@@ -130,6 +135,88 @@ describe("bodies of Confluent's serializers", () => {
   })
 })
 
+function recordOf(name: string, fields: Record<string, unknown>, namespace?: string): object {
+  return {
+    type: 'record',
+    name,
+    namespace,
+    fields: Object.entries(fields).map(([name, type]) => ({ name, type })),
+  }
+}
+
+describe('Avro', () => {
+  it('shows names that the specification forbids as they are', async () => {
+    const name = fc.oneof(
+      fc.string({ unit: 'grapheme' }),
+      fc.constantFrom('shop-db', '1st', '_0_', 'constructor'),
+    )
+    const part = name.filter((each) => /^[^.]+$/.test(each))
+    const property = fc.asyncProperty(part, part, name, name, async (space, type, field, symbol) => {
+      const kind = { type: 'enum', name: `${type}-kind`, symbols: [`${symbol}x`, symbol] }
+      const inner = recordOf(type, { [field]: kind, [`${field}2`]: ['int', `${type}-kind`] }, space)
+      assert.deepEqual(await new Setup().avro(['int', inner], '02020202'), {
+        [`${space}.${type}`]: { [field]: symbol, [`${field}2`]: { [`${space}.${type}-kind`]: symbol } },
+      })
+    })
+    await fc.assert(property, { seed: 1, numRuns: 100 })
+    const twice = { type: 'enum', name: 'a-b', symbols: ['x-y', 'x-y'] }
+    await refuses(new Setup().avro(twice, '00'), /not a valid Avro schema: duplicate.*"x-y"/)
+    await refuses(new Setup().avro(recordOf('R', { a: 'Lost' }, 'a-b'), ''), /type a-b.Lost is not defined$/)
+    await refuses(new Setup().avro(recordOf('R', {}, 'a'.repeat(1000)), ''), /more than 1000 characters/)
+  })
+
+  it('skips comments, but not in strings, and names the line of a mistake', async () => {
+    const schema = `/* a "licence"\n*/ {"type": "enum", // it's "one\n"name": "E", "symbols": ["a\\"//b/*c*/"]} // end`
+    assert.equal(await new Setup().registered({ schema }, '00'), 'a"//b/*c*/')
+    await refuses(new Setup().registered({ schema: schema.replace(']', ',]') }, '00'), /line 3:\d+: .*comma/)
+  })
+
+  function withFiles(files: Record<string, object | string>): Setup {
+    const setup = new Setup()
+    setup.files.set('schemas.yaml', 'topics: { orders: main/a.avsc }\nimportPaths: [types, more]')
+    const all = { 'main/a.avsc': recordOf('Order', { to: 'Address', sum: 'money.Sum' }, 'shop'), ...files }
+    for (const [name, each] of Object.entries(all))
+      setup.files.set(name, typeof each === 'string' ? each : JSON.stringify(each))
+    return setup
+  }
+  const unit = { type: 'enum', name: 'base.Unit', symbols: ['EUR'] }
+  const types = {
+    'types/places.avsc': [recordOf('shop.Address', { last: ['null', 'Order'], unit })],
+    'more/money/sum.avsc': recordOf('Sum', { unit, cents: 'Cents' }, 'money'),
+    'main/cents.avsc': { type: 'fixed', name: 'money.Cents', size: 1, logicalType: 'decimal', scale: 2 },
+  }
+  const body = Buffer.from('00000096', 'hex')
+
+  it('finds types in files of any name, also in a cycle and beside broken files', async () => {
+    const setup = withFiles({
+      ...types,
+      'types/broken.avsc': '{"name": "Other",\0',
+      'types/address.avsc': recordOf('other.Address', {}),
+      'more/hidden.avsc': recordOf('shop.Address', {}),
+    })
+    const sum = String(setup.files.get('more/money/sum.avsc'))
+    setup.files.set('more/money/sum.avsc', Buffer.from(`\ufeff// sum\r\n${sum}`, 'utf16le'))
+    const value = { to: { last: null, unit: 'EUR' }, sum: { unit: 'EUR', cents: '-1.06' } }
+    assert.deepEqual(await setup.decode(body, 'orders'), { format: 'avro', type: 'shop.Order', value })
+  })
+
+  it('names a type that is missing, broken or ambiguous', async () => {
+    for (const [files, reason] of [
+      [{ 'main/cents.avsc': '"int"' }, /^the type money.Cents is not defined. Add .* to importPaths/],
+      [{ 'main/cents.avsc': '{"name": "Cents",\n"size" 1}' }, /^cents.avsc is not a valid .*line 2:8/],
+      [{ 'types/v2.avsc': recordOf('shop.Address', {}) }, /shop.Address .* in places.avsc and v2.avsc/],
+      [
+        { 'more/money/sum.avsc': recordOf('money.Sum', { unit: { ...unit, symbols: ['USD'] } }) },
+        /base.Unit has different/,
+      ],
+    ] as const)
+      await refuses(withFiles({ ...types, ...files }).shown(body, 'orders'), reason)
+    const setup = new Setup()
+    setup.files.set('order.avsc', Buffer.from(JSON.stringify(recordOf('R', { größe: 'int' })), 'latin1'))
+    await refuses(setup.shown(Buffer.of(2), 'orders'), /Save it as UTF-8/)
+  })
+})
+
 describe('Protobuf', () => {
   it('merges messages, keeps the last of a oneof, and shows unknown fields and groups', async () => {
     const schema = `syntax = "proto2"; message M { optional P p = 1; oneof o { int32 a = 2; int32 b = 3; }
@@ -188,6 +275,42 @@ describe('schema files', () => {
       assert.deepEqual(setup.asked, [])
       assert.deepEqual(await setup.shown(recorded('payment'), 'payments'), PAYMENT)
     }
+  })
+
+  it('keep a wrong entry from all other topics, and from the registry', async () => {
+    for (const [entry, reason] of [
+      ['bad:', /:6:3: topics.bad needs the path/],
+      ['bad: order.txt', /:6:3: topics.bad must end with/],
+      ['bad: [order.avsc]', /:6:3: topics.bad must be a table/],
+      ['bad: { shema: order.avsc }', /:6:10: .*Did you mean schema/],
+      ['bad: order.avsc\n  bad: other.avsc', /:7:3: topics.bad is given twice/],
+    ] as const) {
+      const setup = new Setup()
+      setup.files.set('schemas.yaml', CONFIG.replace('  untyped:', `  ${entry}\n  untyped:`))
+      await refuses(setup.shown(plainOrder, 'bad'), reason)
+      assert.deepEqual(await setup.shown(plainOrder, 'orders'), ORDER)
+      assert.deepEqual(await setup.shown(recorded('order')), ORDER)
+      assert.equal(await setup.shown(plainOrder), undefined)
+    }
+  })
+
+  it('keep a wrong registry, key schema or importPaths from what does not need it', async () => {
+    const [files, registry] = [new Setup(), new Setup()]
+    files.files.set(
+      'schemas.yaml',
+      'registry: { url: x }\ntopics: { a: { schema: order.avsc, keySchema: x } }',
+    )
+    assert.deepEqual(await files.shown(plainOrder, 'a'), ORDER)
+    await refuses(files.shown(recorded('order')), /registry.url must begin/)
+    const key = files.schemas.decode(
+      { whole: plainOrder },
+      { kind: 'topics', names: ['a'], part: 'key' },
+      { left: 9 },
+    )
+    assert.match(JSON.stringify(await key), /keySchema must end with/)
+    registry.files.set('schemas.yaml', `${CONFIG}importPaths: protos`)
+    assert.deepEqual(await registry.shown(recorded('order')), ORDER)
+    await refuses(registry.shown(plainOrder, 'orders'), /importPaths must be a list/)
   })
 
   it('name what is wrong, without a secret, and are read again after 30 s', async () => {
@@ -308,20 +431,20 @@ describe('hostile input', () => {
     )
   })
 
-  it('gets no text of a schema but identifiers into generated code', async (t) => {
+  it('gets no text of a schema into generated code', async (t) => {
     const setup = new Setup()
     // loads the libraries
     for (const name of ['order', 'payment', 'invoice'] as const) await setup.decode(recorded(name))
     const compiled = t.mock.method(globalThis, 'Function')
     const code = 'a;globalThis.planted=1;//'
     const record = { type: 'record', name: 'R', fields: [{ name: 'a', type: 'int' }] }
-    for (const schema of [
-      { ...record, name: code },
-      { ...record, namespace: code },
-      { ...record, fields: [{ name: code, type: 'int' }] },
-      ['null', { type: 'enum', name: code, symbols: ['A'] }],
-    ])
-      await refuses(setup.avro(schema, '02'), /is not a valid name/)
+    for (const [schema, hex, value] of [
+      [{ ...record, name: code }, '02', { a: 1 }],
+      [{ ...record, namespace: code }, '02', { a: 1 }],
+      [{ ...record, fields: [{ name: code, type: 'int' }] }, '02', { [code]: 1 }],
+      [['int', { type: 'enum', name: code, symbols: [code] }], '0200', { [code]: code }],
+    ] as const)
+      assert.deepEqual(await setup.avro(schema, hex), value)
     const fields = [{ name: '__proto__', type: 'int', default: code, doc: code, aliases: [code] }]
     assert.equal(JSON.stringify(await setup.avro({ ...record, fields }, '02')), '{"__proto__":1}')
     const count = compiled.mock.callCount()
