@@ -2,6 +2,7 @@ import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import { isWithheld } from '../../protocol/message/withheld-record.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { CompactionRound, Keeper, KeepRules, LocalLimit, Urgency } from '../../store/retention/keeper.ts'
@@ -159,6 +160,7 @@ export class TopicKeeper implements Keeper {
 
   completed(record: RecordScan): RecordScan | undefined {
     const { owner } = this.#parts
+    if (isWithheld(record.buffer, record.at)) return undefined
     return record.topic === owner.topic ? owner.completed(record) : record
   }
 

@@ -1,6 +1,7 @@
 import { javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import { isWithheld, WITHHELD_TAG } from '../../protocol/message/withheld-record.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { DelayLevels } from './delay-levels.ts'
 import { ANY_TAG } from './queue-entry.ts'
@@ -26,7 +27,10 @@ export class TagsCode {
 
   /** Like `of`, for a stored record, which may be a batch. */
   ofRecord(topic: string, properties: PropertyScan, record: RecordScan): number {
-    return record.isBatch ? ANY_TAG : this.of(topic, properties, record.storeTimestampMs)
+    if (record.isBatch) return ANY_TAG
+    return isWithheld(record.buffer, record.at)
+      ? WITHHELD_TAG
+      : this.of(topic, properties, record.storeTimestampMs)
   }
 }
 

@@ -1,4 +1,5 @@
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
+import { isWithheld, WITHHELD_TAG } from '../../protocol/message/withheld-record.ts'
 import type { LogDamage } from '../commit-log/log-damage.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import { LOG_BLOCK_BYTES, type LogReader } from '../commit-log/log-reader.ts'
@@ -169,6 +170,7 @@ export class EntryReading {
     for (; at < end; at += CQ_ENTRY_BYTES) {
       const bytes = int32At(buffer, at + 8)
       if (int64At(buffer, at) !== offset + runBytes || bytes <= 0 || runBytes + bytes > runBytesMax) break
+      if (int32At(buffer, at + 16) === WITHHELD_TAG) break
       if (filter && !filter.mayMatch(int64At(buffer, at + 12))) break
       runBytes += bytes
     }
@@ -208,9 +210,17 @@ export class EntryReading {
       this.#isLastWhole(queue, this.#entries.foundSpan ?? { queueOffset, count: 1, physicalOffset, bytes })
     const isOther =
       isWhole && this.isDoubted && !mayHave(request.filter, this.#lastTagsCode(queue, bytes, entryAt))
-    if (isWhole && !isOther && this.#selection.lastPasses(request, bytes)) this.#selection.count++
+    const isShown = isWhole && !isOther && !this.#isLastWithheld(bytes, entryAt)
+    if (isShown && this.#selection.lastPasses(request, bytes)) this.#selection.count++
     else slices.cutTo(count, endBefore, bytesBefore)
     return isWhole || this.#skipsFailed(queue, queueOffset, physicalOffset, bytes)
+  }
+
+  #isLastWithheld(bytes: number, entryAt: number): boolean {
+    const { foundBuffer, foundSpan } = this.#entries
+    if (!foundSpan && int32At(foundBuffer, entryAt + 16) !== WITHHELD_TAG) return false
+    const { at, buffer } = this.#slices.lastRange(bytes)
+    return isWithheld(buffer, at)
   }
 
   /** Whether a record that has failed its check is known to be lost. */

@@ -2,6 +2,7 @@ import type { BatchMessages } from '../../protocol/batch/batch-messages.ts'
 import { hasBatchFlag } from '../../protocol/batch/stored-batch.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { isWithheld } from '../../protocol/message/withheld-record.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
@@ -37,7 +38,7 @@ export class MessageLookup {
    */
   at(position: number): Buffer | undefined {
     const stored = this.#parts.lookup.neededAt(position)
-    const isSingle = stored !== undefined && !this.#isBatch(stored)
+    const isSingle = stored !== undefined && this.#isMessage(stored)
     if (isSingle && this.#isOutsideBatches(stored)) return stored
     const batch = this.#unpacked(stored) ?? this.#batchAround(position)
     if (batch) return batch.recordOf(position - batch.physicalOffset)
@@ -54,7 +55,7 @@ export class MessageLookup {
     storedAt: (position: number) => Promise<Buffer | undefined>,
   ): Promise<Buffer | undefined> {
     const stored = await storedAt(position)
-    const isSingle = stored !== undefined && !this.#isBatch(stored)
+    const isSingle = stored !== undefined && this.#isMessage(stored)
     if (isSingle && this.#isOutsideBatches(stored)) return stored
     let batch = await this.load(stored)
     for (const { at, bytes } of batch ? [] : this.#headsBefore(position)) {
@@ -67,7 +68,7 @@ export class MessageLookup {
 
   /** Returns the message with a queue offset from the checked record that covers it. */
   within(stored: Buffer, queueOffset: number): Buffer | undefined {
-    if (!this.#isBatch(stored)) return stored
+    if (!this.#isBatch(stored)) return this.#isMessage(stored) ? stored : undefined
     const batch = this.#batches.unpack(this.#scanned(stored))
     return batch.recordOf(queueOffset - batch.queueOffset)
   }
@@ -132,7 +133,11 @@ export class MessageLookup {
   }
 
   #isBatch(stored: Buffer): boolean {
-    return hasBatchFlag(stored) && this.#scanned(stored).isBatch
+    return hasBatchFlag(stored) && this.#scanned(stored).isBatch && !isWithheld(stored, 0)
+  }
+
+  #isMessage(stored: Buffer): boolean {
+    return !this.#isBatch(stored) && !isWithheld(stored, 0)
   }
 
   /** False for a record within the body of another. Callers deliver no record of a deleted topic, so that needs no proof. */
