@@ -9,7 +9,10 @@ import { waitUntil } from '../base/wait-until.ts'
 import type { Broker } from '../broker/broker.ts'
 import { textsOf } from '../broker/metadata/journal-lines.ts'
 import { isLineOf } from '../broker/metadata/metadata.ts'
+import { RecordScan } from '../protocol/message/record-scan.ts'
+import { withheldFormOf } from '../protocol/message/withheld-record.ts'
 import { EPOCHS_FILE } from '../replication/epochs.ts'
+import { lastWhole } from '../store/commit-log/whole-records.ts'
 import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
 import { FORMAT_FILE } from '../store/store-format.ts'
 import { readBase } from './format/spares.ts'
@@ -56,6 +59,12 @@ export class ArchivedRest {
         'took topics, settings and offsets from the bucket; repeat the changes after this time',
       )
     await this.#takeLog()
+    const { withheld } = this.#snapshot
+    if (withheld && lacksLog)
+      host.log.warn(
+        { topics: withheld },
+        'the bucket lacks the messages of topics with remote.storage.enable=false',
+      )
   }
 
   async #continues(): Promise<boolean> {
@@ -63,11 +72,23 @@ export class ArchivedRest {
     const { pieces } = this.#snapshot.log
     const piece = pieces.findLast(({ from }) => from < end)
     if (!piece || files.isEmpty) return (pieces[0]?.from ?? this.#snapshot.log.end) === end
-    const from = Math.max(piece.from, end - COMPARED_BYTES)
-    const own = Buffer.alloc(end - from)
+    const last = piece.withheld && lastWhole(files, end - 1, end)
+    const from = last ? last.at : Math.max(piece.from, end - COMPARED_BYTES)
+    const own = Buffer.alloc(last ? last.bytes : end - from)
     await files.readRaw(own, from)
-    const archived = await this.#objects.bucket.get(piece.key, { at: from - piece.from, bytes: own.length })
-    return archived?.equals(own) ?? false
+    if (await this.#isArchived(own, from)) return true
+    if (!last) return false
+    const record = new RecordScan()
+    record.readChecked(own, 0)
+    return this.#isArchived(withheldFormOf(record), from)
+  }
+
+  /** Compares as much as the piece of the first byte has. */
+  async #isArchived(own: Buffer, from: number): Promise<boolean> {
+    const piece = this.#snapshot.log.pieces.findLast((each) => each.from <= from)
+    if (!piece) return false
+    const range = { at: from - piece.from, bytes: Math.min(own.length, piece.from + piece.bytes - from) }
+    return (await this.#objects.bucket.get(piece.key, range))?.equals(own.subarray(0, range.bytes)) ?? false
   }
 
   async #takeTables(areNewer: boolean): Promise<void> {

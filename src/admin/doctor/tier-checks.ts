@@ -44,6 +44,24 @@ export async function checkTiers(
     const held = holds.map(({ bytes, cause }) => `${sizeText(bytes)} for ${cause}`)
     if (held.length > 0) report(`local space of ${name}`, `cannot move to the bucket: ${held.join(', ')}`)
   }
+  checkLocalTopics(checked.flat(), report)
+}
+
+function checkLocalTopics(checks: readonly TierCheck[], report: Report): void {
+  const listOf = (field: 'localTopics' | 'ignoredTopics'): string =>
+    [...new Set(checks.flatMap((check) => check[field] ?? []))].sort().join(', ')
+  const [local, ignored] = [listOf('localTopics'), listOf('ignoredTopics')]
+  if (local)
+    report(
+      'local topics',
+      `have remote.storage.enable=false, so ternmq tier restore lacks their messages: ${local}`,
+    )
+  if (ignored)
+    report(
+      'uploaded topics',
+      `have remote.storage.enable=false from before feature level 12, and are still uploaded: ${ignored}`,
+      'after ternmq cluster upgrade, set it again to end their uploads, or set it to true',
+    )
 }
 
 async function checkAt(cluster: Cluster, address: string, isReadOnly: boolean): Promise<TierCheck> {

@@ -1,9 +1,11 @@
 import { MqError } from '../../base/errors.ts'
 import type { LocalHold, TierCheck } from '../../protocol/body/tier-reports.ts'
-import { SystemTopic } from '../../protocol/model/names.ts'
+import { hasCopies } from '../../protocol/model/copy-topics.ts'
+import { isSystemTopic, SystemTopic } from '../../protocol/model/names.ts'
 import type { Broker } from '../broker.ts'
 import { localBytesOf } from '../retention/topic-sizes.ts'
 import { shuttingDown } from '../shutting-down.ts'
+import { hasIgnoredFalse } from '../tier/local-topics.ts'
 
 /** Clients wait 15 s. */
 const WAIT_MS_MAX = 10_000
@@ -27,7 +29,7 @@ export class TierChecks {
 
   /** @throws MqError invalidParameter without a bucket */
   async check(isReadOnly: boolean): Promise<TierCheck> {
-    const { scope, sizes, tiering } = this.#broker
+    const { policies, scope, sizes, tiering } = this.#broker
     if (!tiering)
       throw new MqError('invalidParameter', 'this broker has no bucket: tieredStoreUrl is not set')
     const probe =
@@ -41,7 +43,12 @@ export class TierChecks {
     await scope.sleep(WAIT_MS_MAX, Promise.all([probed, sizes.recent()]))
     if (scope.isClosed) throw shuttingDown()
     const holds = [...(await logHolds(this.#broker)), ...topicHolds(this.#broker)]
-    return { failure, holds: holds.sort((one, other) => other.bytes - one.bytes).slice(0, HOLDS_MAX) }
+    return {
+      failure,
+      holds: holds.sort((one, other) => other.bytes - one.bytes).slice(0, HOLDS_MAX),
+      localTopics: [...policies.localTopics()],
+      ignoredTopics: [...policies.topics()].filter((topic) => hasIgnoredFalse(policies.of(topic).configs)),
+    }
   }
 }
 
@@ -67,7 +74,9 @@ function topicHolds({ policies, sizes, store }: Broker): LocalHold[] {
   return [...(sizes.last?.topics ?? [])].flatMap(([topic, size]) => {
     const bytes = localBytesOf(size)
     if (!rules || bytes === 0 || rules.isTiered({ topic, queueId: 0 })) return []
-    const kind = policies.of(topic).isCompacted ? 'compacted' : 'system'
+    const { isCompacted, isLocal } = policies.of(topic)
+    const other = isLocal || (hasCopies(topic) && !isSystemTopic(topic)) ? 'local' : 'system'
+    const kind = isCompacted ? 'compacted' : other
     return { cause: CAUSES.get(topic) ?? `the ${kind} topic ${topic}`, bytes }
   })
 }

@@ -48,6 +48,7 @@ export function keepRulesOf({ owner, policies, sizes, obsolete, starts, store }:
     expiryOf: (topic) => (tier?.protects(topic) && !hasOwnRule(topic) ? tier.expiryMs : 0),
     // a start must read undecided runs, and other replicas must not get them
     isTiered: (queue) => queue.note !== UNDECIDED && (tier?.isTiered(queue) ?? false),
+    mayHaveLocal: (segment) => tier?.mayHaveLocal(segment) ?? false,
     deletedEnd: (topic) => deletions.get(topic) ?? 0,
     classOf: ({ queueId, topic }) =>
       topic === owner.topic

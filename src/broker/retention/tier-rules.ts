@@ -1,7 +1,10 @@
+import { TOPIC_RULES } from '../../base/release.ts'
+import { hasCopies } from '../../protocol/model/copy-topics.ts'
 import { isHostTopic, isSystemTopic, QUEUES_TOPIC, SystemTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { type KeepRules, TIERED_CLASS } from '../../store/retention/keeper.ts'
+import { TRACE_TOPIC } from '../../store/segments/run.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
@@ -17,7 +20,7 @@ interface Parts {
 }
 
 /** What a bucket changes of `KeepRules`. */
-interface TierRules extends Pick<KeepRules, 'isTiered'> {
+interface TierRules extends Pick<KeepRules, 'isTiered' | 'mayHaveLocal'> {
   /** For topics without a setting. */
   readonly expiryMs: number
   protects(topic: string): boolean
@@ -28,7 +31,13 @@ interface TierRules extends Pick<KeepRules, 'isTiered'> {
 export function tierRulesOf({ policies, sizes, store }: Parts): TierRules {
   const protects = (topic: string): boolean =>
     !isSystemTopic(topic) || isHostTopic(topic) || CLIENT_TOPICS.includes(topic)
-  const leaves = (topic: string): boolean => protects(topic) && !policies.of(topic).isCompacted
+  const local = policies.localTopics()
+  const isUsed = store.features.state.used.includes(TOPIC_RULES.name)
+  // retries, dead letters and timers of all topics share their queues
+  const mayBeLocal = (topic: string): boolean =>
+    local.size > 0 && (local.has(topic) || hasCopies(topic) || topic === TRACE_TOPIC)
+  const leaves = (topic: string): boolean =>
+    protects(topic) && !policies.of(topic).isCompacted && !mayBeLocal(topic)
   const { last } = sizes
   const isLarge = (topic: string): boolean =>
     (last?.topics.get(topic)?.liveBytes ?? 0) > (last?.liveBytes ?? 0) * LARGE_PART
@@ -37,7 +46,11 @@ export function tierRulesOf({ policies, sizes, store }: Parts): TierRules {
     protects,
     // the other queue of the engine is its journal
     isTiered: ({ queueId, topic }: TopicQueue) => (topic === QUEUES_TOPIC ? queueId === 0 : leaves(topic)),
+    mayHaveLocal: ({ layout, runs }) =>
+      runs.some(({ topic }) => mayBeLocal(topic)) ||
+      (isUsed && new Set(runs.map(({ index }) => index)).size < layout.runCount),
     classOf: (topic, shared = TIERED_CLASS) => {
+      if (protects(topic) && mayBeLocal(topic)) return `${shared} on disk`
       if (!leaves(topic)) return undefined
       // a file leaves the disk as a whole
       const { localLimit } = policies.of(topic)

@@ -1,5 +1,5 @@
 import { readInteger, readText } from '../../protocol/json/json-fields.ts'
-import { LOCAL_MARK } from '../../protocol/model/kafka-settings.ts'
+import { LOCAL_MARK } from '../../protocol/model/remote-storage.ts'
 import type { LocalLimit } from '../../store/retention/keeper.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
@@ -172,6 +172,12 @@ export class TopicPolicies {
   /** The topics that may have settings. */
   topics(): Set<string> {
     return new Set(this.table.all.keys())
+  }
+
+  localTopics(): Set<string> {
+    const topics = new Set<string>()
+    for (const [topic, { isLocal }] of this.table.all) if (isLocal) topics.add(topic)
+    return topics
   }
 
   /** Returns the same object until the policy changes. */

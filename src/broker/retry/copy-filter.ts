@@ -1,11 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { hasCopies } from '../../protocol/model/copy-topics.ts'
 import { isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { ownerIn, type RetryOwner } from '../../protocol/model/retry-owner.ts'
 import type { MessageReader } from '../../store/read/message-reader.ts'
 import type { MessageFilter } from '../../store/read/read-request.ts'
 import type { CopyRights, ReadPermit, ReadUse } from '../view/read-permit.ts'
-import { hasCopies, isPrivateRecord, originsOf } from './copy-origins.ts'
+import { isPrivateRecord, originsOf } from './copy-origins.ts'
 import type { RetryOwners } from './retry-owners.ts'
 import { scanned } from './retry-record.ts'
 

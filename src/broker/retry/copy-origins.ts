@@ -4,39 +4,17 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { tracedTopicsOf } from '../../protocol/message/trace-record.ts'
+import { HOLDING_TOPICS, hasCopies, isOfGroup } from '../../protocol/model/copy-topics.ts'
 import {
   isDlqTopic,
   isPrivateTopic,
   isRetryTopic,
   poppedTopicOf,
-  RETAINED_TOPIC,
-  reviveTopicOf,
   SystemTopic,
 } from '../../protocol/model/names.ts'
 import type { RetryOwner } from '../../protocol/model/retry-owner.ts'
 import type { RetryOwners } from './retry-owners.ts'
 import { propertyOf } from './retry-record.ts'
-
-/** Their records name their own topic in REAL_TOPIC. */
-const HOLDING_TOPICS: ReadonlySet<string> = new Set([
-  SystemTopic.SCHEDULE,
-  SystemTopic.TIMER,
-  SystemTopic.TRANS_HALF,
-  SystemTopic.TRANS_CHECK_MAX_TIME,
-  RETAINED_TOPIC,
-])
-
-const REVIVE_PREFIX = reviveTopicOf('')
-
-/** Whether the records of a topic are copies of other messages, or describe them. */
-export function hasCopies(topic: string): boolean {
-  return (
-    isOfGroup(topic) ||
-    HOLDING_TOPICS.has(topic) ||
-    topic === SystemTopic.TRACE ||
-    topic.startsWith(REVIVE_PREFIX)
-  )
-}
 
 /** Whether a record is in a private topic, or waits for one. No request gets it. */
 export function isPrivateRecord(record: RecordScan): boolean {
@@ -91,8 +69,4 @@ function statedIn(record: RecordScan, topic: string): (string | undefined)[] {
   if (!isOfGroup(topic)) return []
   const first = propertyOf(record, PropertyName.RETRY_TOPIC)
   return isDlqTopic(topic) ? [first, propertyOf(record, PropertyName.DLQ_ORIGIN_TOPIC)] : [first]
-}
-
-function isOfGroup(topic: string): boolean {
-  return isRetryTopic(topic) || isDlqTopic(topic)
 }

@@ -1,6 +1,6 @@
 // Topics with `remote.storage.enable=false` (docs/internals/tiering.md#local-topics).
 import { TOPIC_RULES } from '../../base/release.ts'
-import { LOCAL_MARK, REMOTE_STORAGE } from '../../protocol/model/kafka-settings.ts'
+import { LOCAL_MARK, REMOTE_STORAGE } from '../../protocol/model/remote-storage.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
 type Settings = ReadonlyMap<string, string>

@@ -2,7 +2,7 @@ import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { hasIgnoredFalse } from '../../broker/tier/local-topics.ts'
 import { KAFKA_EFFECTS, kafkaNoteOf } from '../../protocol/model/kafka-setting-effects.ts'
-import { REMOTE_STORAGE } from '../../protocol/model/kafka-settings.ts'
+import { REMOTE_STORAGE } from '../../protocol/model/remote-storage.ts'
 import { kafkaTopicOf } from './names.ts'
 import { sizeCeilingOf } from './size-ceiling.ts'
 

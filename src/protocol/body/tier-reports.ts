@@ -67,6 +67,9 @@ export interface TierCheck {
   readonly failure: string | undefined
   /** The largest first. */
   readonly holds: readonly LocalHold[]
+  /** The topics with `remote.storage.enable=false`, and those that are uploaded although they have it. */
+  readonly localTopics?: readonly string[]
+  readonly ignoredTopics?: readonly string[]
 }
 
 export function encodeTierCheck(check: TierCheck): Buffer {
@@ -79,5 +82,7 @@ export function decodeTierCheck(body: Buffer): TierCheck {
   return {
     failure: fields.optionalText('failure'),
     holds: fields.objects('holds', (each) => ({ cause: each.text('cause'), bytes: each.integer('bytes') })),
+    localTopics: fields.texts('localTopics'),
+    ignoredTopics: fields.texts('ignoredTopics'),
   }
 }

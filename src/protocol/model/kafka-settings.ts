@@ -1,14 +1,11 @@
 // Kafka's settings of a topic. All are accepted and reported, because programs set them. `TopicPolicy` has
 // those with an effect, and kafka-setting-effects.ts says why the others have none.
+
 import { MqError } from '../../base/errors.ts'
+import { REMOTE_STORAGE } from './remote-storage.ts'
 
 /** Kafka's numbers for the types of values. */
 export const ConfigType = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7 } as const
-
-export const REMOTE_STORAGE = 'remote.storage.enable'
-
-/** Stored beside a `remote.storage.enable=false` that was set at feature level 12. Clients neither see nor set it. */
-export const LOCAL_MARK = 'ternmq.local'
 
 /** The settings of a broker from which defaults follow. */
 interface BrokerDefaults {

@@ -17,9 +17,14 @@ export function tierRestoreOutcome(
   const { problems, stores, warnings } = result
   const places = stores.map(({ dir, snapshot }) => ({ dir, ...snapshot }))
   const lines = [
-    ...stores.flatMap(({ brokerName, bytes, dir, snapshot: { atMs, log } }) => [
+    ...stores.flatMap(({ brokerName, bytes, dir, snapshot: { atMs, log, withheld } }) => [
       `${isDryRun ? 'Would restore' : 'Restored'} ${brokerName} to ${config.storeAt(dir).rootDir}: ${sizeText(bytes)}, up to log offset ${log.end}. Older messages stay in the bucket.`,
       `Missing: all that ${brokerName} accepted after its snapshot of ${timeText(clock, atMs)}.`,
+      ...(withheld
+        ? [
+            `Also missing: the messages that these topics got with remote.storage.enable=false, and their retries, dead letters and timers: ${withheld.join(', ')}. Consumers skip their offsets.`,
+          ]
+        : []),
     ]),
     ...(isDryRun
       ? [DRY_RUN]
@@ -29,11 +34,12 @@ export function tierRestoreOutcome(
         ]),
     ...warnings,
   ]
-  const records = stores.map(({ snapshot: { atMs, log }, ...store }) => ({
+  const records = stores.map(({ snapshot: { atMs, log, withheld = [] }, ...store }) => ({
     ...store,
     logEnd: log.end,
     missingAfter: isoText(clock.localTime(atMs), atMs),
     missingAfterMs: atMs,
+    missingTopics: withheld,
   }))
   return { lines, record: { dryRun: isDryRun, stores: records, warnings }, problems, knownProblems: [] }
 }

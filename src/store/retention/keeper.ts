@@ -1,6 +1,7 @@
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { Segment } from '../segments/run.ts'
 import type { LiveOffsets } from '../sizes/live-offsets.ts'
 import type { Pressure } from './reclaim-plan.ts'
 
@@ -94,6 +95,8 @@ export interface KeepRules {
   expiryOf(topic: string): number
   /** Whether the records of a queue, or of a run, may leave this machine for the bucket. */
   isTiered(queue: TopicQueue & { readonly note?: string }): boolean
+  /** Whether the file of a segment can have messages that no bucket may get, also in runs that it has lost. */
+  mayHaveLocal(segment: Segment): boolean
   /** Log offset before which the records of this name belong to a deleted topic. */
   deletedEnd(topic: string): number
   /** Records of one class expire at about the same age, so they share files. */

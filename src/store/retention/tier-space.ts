@@ -38,14 +38,19 @@ export class TierSpace {
     )
   }
 
-  /** The runs that keep a segment from the bucket. Copies of replicas and older segments can mix both kinds. */
-  holdingRuns({ isTiered }: KeepRules): readonly Run[] {
+  /**
+   * The runs that must leave a segment before the bucket can get those that are tiered. Copies of replicas and older
+   * segments can mix both kinds. A file keeps the bytes of runs that leave it.
+   */
+  holdingRuns({ isTiered, mayHaveLocal }: KeepRules): readonly Run[] {
     const { segments, tier } = this.#parts.store
     for (const segment of tier?.isOn ? segments.all : []) {
       if (segment.object !== undefined || segment.isSuccessor) continue
       const { runs } = segment
-      const held = runs.filter((run) => !isTiered(run))
-      if (held.length > 0 && held.length < runs.length && segments.damage.isIntact(segment)) return held
+      const tiered = runs.filter(isTiered)
+      if (tiered.length === 0 || !segments.damage.isIntact(segment)) continue
+      if (mayHaveLocal(segment)) return tiered
+      if (tiered.length < runs.length) return runs.filter((run) => !isTiered(run))
     }
     return []
   }

@@ -44,6 +44,8 @@ export interface Snapshot {
   readonly hidesHashes?: boolean
   /** Undefined in a Raft group, and in older buckets. */
   readonly cut?: TableCut | undefined
+  /** The local topics whose messages it lacks. */
+  readonly withheld?: readonly string[] | undefined
   readonly log: ArchivedLog
   readonly files: readonly ArchivedFile[]
   /** Key of its `SnapshotBase`. */
@@ -67,6 +69,8 @@ export interface StoredObject {
 
 export interface LogPiece extends StoredObject {
   readonly from: number
+  /** Set if it can differ from the log: the local topics whose messages it lacks. */
+  readonly withheld?: readonly string[]
 }
 
 /** A table, a journal or another file besides messages. */

@@ -1,9 +1,13 @@
+import { TOPIC_RULES } from '../../base/release.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { LogBytes } from '../../store/commit-log/whole-records.ts'
 import { type Range, RangeSet } from '../../store/files/range-set.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { LogPiece } from '../format/tier-manifest.ts'
 import { type FilePart, type ObjectWriter, STREAMS } from './object-writer.ts'
 import type { OpenFiles } from './open-files.ts'
+import { lacksUploadable, Withholding } from './withholding.ts'
 
 const PIECE_BYTES = 32 * 1024 * 1024
 /** A slow log leaves a small piece in each round. So many of them are uploaded again as one. */
@@ -14,12 +18,14 @@ const SMALL_COUNT_MAX = 64
 export class LogArchive {
   /** Ascending. */
   pieces: readonly LogPiece[]
+  readonly #broker: Broker
   readonly #store: MessageStore
   readonly #writer: ObjectWriter
 
   /** @param known pieces of this log */
-  constructor(store: MessageStore, writer: ObjectWriter, known: readonly LogPiece[]) {
-    this.#store = store
+  constructor(broker: Broker, writer: ObjectWriter, known: readonly LogPiece[]) {
+    this.#broker = broker
+    this.#store = broker.store
     this.#writer = writer
     this.pieces = known
   }
@@ -27,7 +33,9 @@ export class LogArchive {
   /** Forgets the pieces that the next snapshot does not need. @returns those that it lacks before an offset */
   plan(end: number): Range[] {
     const { files, minOffset } = this.#store.log
-    const kept = this.pieces.filter(({ from }) => from >= minOffset)
+    const kept = this.pieces.filter(
+      ({ from, withheld = [] }) => from >= minOffset && !lacksUploadable(this.#broker, withheld, from),
+    )
     const lastFileAt = files.startOf(kept.at(-1)?.from ?? 0)
     const firstSmall = kept.findLastIndex(({ bytes, from }) => bytes >= SMALL_BYTES || from < lastFileAt) + 1
     this.pieces = kept.length - firstSmall > SMALL_COUNT_MAX ? kept.slice(0, firstSmall) : kept
@@ -40,9 +48,8 @@ export class LogArchive {
 
   /** Opens written ranges. @returns their upload, for the time when they are committed and durable */
   prepare(ranges: readonly Range[], files: OpenFiles): () => Promise<void> {
-    const opened = ranges.map((range) => ({ range, part: this.partOf(range, files) }))
-    return async () =>
-      void (await sideBySide(opened, STREAMS, ({ part, range }) => this.#upload(range, part)))
+    const uploads = ranges.map((range) => this.#prepare(range, files))
+    return async () => void (await sideBySide(uploads, STREAMS, (upload) => upload()))
   }
 
   partOf({ end, from }: Range, open: OpenFiles): FilePart {
@@ -51,13 +58,39 @@ export class LogArchive {
     return open.partOf(files.pathOf(start), from - start, end - from)
   }
 
-  async #upload({ end, from }: Range, part: FilePart): Promise<void> {
-    const { damage, log } = this.#store
-    const stored = await this.#writer.parts('log', [part], (chunk, at) => {
+  #prepare({ end, from }: Range, open: OpenFiles): () => Promise<void> {
+    const { damage, features, log } = this.#store
+    const check = (chunk: Buffer, at: number): void => {
       if (this.#store.isOpen && log.files.has(from)) log.files.check?.verify(chunk, from + at)
       damage.refuseWaiting(from, end)
-    })
-    this.pieces = [...this.pieces, { from, ...stored }].sort((one, other) => one.from - other.from)
+    }
+    const part = this.partOf({ from, end }, open)
+    const file = this.#fileOf(from, open)
+    const withholding = new Withholding(this.#broker, from)
+    const isPlain = !withholding.isNeeded || !features.state.used.includes(TOPIC_RULES.name)
+    const read: FilePart['read'] = async (target, at) => {
+      check(target.fill(0, await part.read(target, at)), at)
+      withholding.apply(target, from + at, file)
+      return target.length
+    }
+    return async () => {
+      const stored = isPlain
+        ? await this.#writer.parts('log', [part], check)
+        : { ...(await this.#writer.parts('log', [{ ...part, read }])), withheld: [...withholding.topics] }
+      this.pieces = [...this.pieces, { from, ...stored }].sort((one, other) => one.from - other.from)
+    }
+  }
+
+  #fileOf(offset: number, open: OpenFiles): LogBytes {
+    const { files } = this.#store.log
+    const start = files.startOf(offset)
+    const file = open.fileAt(files.pathOf(start))
+    return {
+      fileBytes: files.fileBytes,
+      has: (at) => files.startOf(at) === start,
+      startOf: (at) => files.startOf(at),
+      readSync: (target, at) => file.readSync(target, at - start),
+    }
   }
 }
 

@@ -23,9 +23,14 @@ export class OpenFiles {
     this.disk = new WornDisk(disk, SILENT_LOG)
   }
 
-  partOf(path: string, from: number, bytes: number): FilePart {
+  fileAt(path: string): File {
     const file = this.#byPath.get(path) ?? this.add(this.disk.openSync(path, 'read'))
     this.#byPath.set(path, file)
+    return file
+  }
+
+  partOf(path: string, from: number, bytes: number): FilePart {
+    const file = this.fileAt(path)
     return { bytes, read: (target, at) => file.read(target, from + at) }
   }
 

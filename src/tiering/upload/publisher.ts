@@ -4,6 +4,7 @@ import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Random } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { COMPACTED_CLASS } from '../../broker/retention/keep-rules.ts'
+import { tierRulesOf } from '../../broker/retention/tier-rules.ts'
 import type { Segment } from '../../store/segments/run.ts'
 import { lastNumberIn, writeManifest } from '../format/manifest-log.ts'
 import type { HistoryEntry, Published, Snapshot } from '../format/tier-manifest.ts'
@@ -15,6 +16,7 @@ import { ObjectWriter } from './object-writer.ts'
 import { OpenFiles } from './open-files.ts'
 import { SegmentUploads } from './segment-uploads.ts'
 import { Snapshots } from './snapshots.ts'
+import { StandIns } from './stand-ins.ts'
 import { Sweeper } from './sweeper.ts'
 
 /** Limits of one step. Its files stay open, and nothing is freed before it ends. */
@@ -40,6 +42,7 @@ export class Publisher {
   readonly #parts: Parts
   readonly #writer: ObjectWriter
   readonly #uploads: SegmentUploads
+  readonly #standIns: StandIns
   readonly #log: LogArchive
   readonly #files: FileArchive
   readonly #snapshots: Snapshots
@@ -68,10 +71,11 @@ export class Publisher {
     this.#parts = parts
     this.#writer = writer
     this.#uploads = new SegmentUploads(
-      { disk: host.disk, segments: store.segments, writer },
+      { disk: host.disk, segments: store.segments, writer, rules: () => tierRulesOf(broker) },
       claimed.base?.copies ?? {},
     )
-    this.#log = new LogArchive(store, writer, snapshot && !snapshot.isOutdated ? snapshot.log.pieces : [])
+    this.#standIns = new StandIns(broker, this.#uploads)
+    this.#log = new LogArchive(broker, writer, snapshot && !snapshot.isOutdated ? snapshot.log.pieces : [])
     this.#files = new FileArchive(
       { clock: host.clock, log: host.log, rootDir: store.settings.rootDir, catalogue, writer },
       snapshot?.hidesHashes ? snapshot.files : [],
@@ -82,6 +86,7 @@ export class Publisher {
       log: this.#log,
       files: this.#files,
       uploads: this.#uploads,
+      standIns: this.#standIns,
     })
   }
 
@@ -95,11 +100,11 @@ export class Publisher {
   }
 
   offer(segments: readonly Segment[]): Promise<void> {
-    return this.#uploads.upload(segments)
+    return this.#uploads.upload(this.#uploads.allowedOf(segments))
   }
 
   async replace(segments: readonly Segment[]): Promise<void> {
-    await this.offer(segments)
+    await this.#uploads.upload(segments)
     if (!segments.every((segment) => this.#uploads.copies.get(segment)?.isIntact))
       throw new MqError('busy', 'a new segment is damaged')
     for (const segment of segments) segment.isSuccessor = true
@@ -183,6 +188,7 @@ export class Publisher {
     return [
       this.upkeep.volumeKey ?? '',
       ...this.#writer.begun,
+      ...this.#standIns.keys,
       ...stored.map(({ key }) => key),
       ...extents.map(([key]) => key),
     ]
@@ -210,7 +216,7 @@ export class Publisher {
       if (segment.logEnd > store.log.minOffset || segment.label === COMPACTED_CLASS) return false
       if (this.lacksMarkers) return false
       rules ??= keeper.rules()
-      return segment.runs.every(rules.isTiered)
+      return segment.runs.every(rules.isTiered) && !rules.mayHaveLocal(segment)
     }
   }
 
@@ -226,6 +232,11 @@ export class Publisher {
   /** Uploads a part of what a snapshot needs, if that is too much for one step. @returns whether it has */
   async #uploadAhead(): Promise<boolean> {
     const { host, store } = this.#parts.broker
+    this.#standIns.prune(this.sweeper.lost)
+    const replaced = this.#standIns.missing
+    const step = firstOf(replaced, ({ bytes }) => bytes)
+    for (const segment of step) await this.#standIns.upload(segment)
+    if (step.length < replaced.length) return true
     const { missing } = this.#uploads
     const segments = firstOf(missing, ({ bytes }) => bytes)
     const ranges = this.#log.plan(Math.min(store.confirmedEnd, store.log.durableEnd))

@@ -1,5 +1,6 @@
 import type { Disk } from '../../base/host.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
+import type { KeepRules } from '../../store/retention/keeper.ts'
 import type { Segment } from '../../store/segments/run.ts'
 import type { Segments } from '../../store/segments/segments.ts'
 import type { SegmentCopy } from '../format/tier-manifest.ts'
@@ -10,6 +11,7 @@ interface Parts {
   readonly disk: Disk
   readonly segments: Segments
   readonly writer: ObjectWriter
+  readonly rules: () => Pick<KeepRules, 'mayHaveLocal'>
 }
 
 /** The copies of local segments in the bucket, until they are history. */
@@ -28,10 +30,33 @@ export class SegmentUploads {
     }
   }
 
-  /** The segments of the store that the bucket lacks, oldest first. */
+  /** The segments of the store that the bucket lacks and may get, oldest first. */
   get missing(): Segment[] {
-    const own = this.#parts.segments.all.filter((each) => each.object === undefined && !this.copies.has(each))
-    return own.sort((one, other) => one.logEnd - other.logEnd)
+    return this.allowedOf(this.#uncopied).sort((one, other) => one.logEnd - other.logEnd)
+  }
+
+  /** The others that it lacks. See `StandIns`. */
+  get withheld(): Segment[] {
+    const missing = new Set(this.missing)
+    return this.#uncopied.filter((segment) => !missing.has(segment))
+  }
+
+  get #uncopied(): Segment[] {
+    return this.#parts.segments.all.filter((each) => each.object === undefined && !this.copies.has(each))
+  }
+
+  /** The bucket has had the records of a successor before. */
+  allowedOf(segments: readonly Segment[]): Segment[] {
+    const rules = segments.length > 0 ? this.#parts.rules() : undefined
+    return segments.filter((segment) => segment.isSuccessor || !rules?.mayHaveLocal(segment))
+  }
+
+  /** Uploads a segment that the store will not commit. */
+  async uploadOnce(segment: Segment): Promise<SegmentCopy> {
+    await this.upload([segment])
+    const copy = this.copies.get(segment) as SegmentCopy
+    this.copies.delete(segment)
+    return copy
   }
 
   upload(segments: readonly Segment[]): Promise<void> {

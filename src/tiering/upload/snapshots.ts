@@ -13,6 +13,7 @@ import type { FilePart, ObjectWriter } from './object-writer.ts'
 import { OpenFiles } from './open-files.ts'
 import { queueStartsOf } from './queue-starts.ts'
 import type { SegmentUploads } from './segment-uploads.ts'
+import type { StandIns } from './stand-ins.ts'
 
 const COMMIT_MS_MAX = 5000
 const TAIL_BYTES = 4096
@@ -23,6 +24,7 @@ interface Parts {
   readonly log: LogArchive
   readonly files: FileArchive
   readonly uploads: SegmentUploads
+  readonly standIns: StandIns
 }
 
 /** A snapshot whose objects are in the bucket. */
@@ -31,11 +33,15 @@ export interface Taken {
   readonly base: SnapshotBase
 }
 
+type Facts = Omit<SnapshotBase, 'copies'>
+
 /** Uploads the store as it is between two turns. */
 export class Snapshots {
   readonly #parts: Parts
   /** The last base, and what it follows from. */
-  #last: { readonly key: string; readonly base: SnapshotBase; readonly logStart: number } | undefined
+  #last:
+    | (Pick<Taken, 'base'> & { readonly key: string; readonly facts: Facts; readonly logStart: number })
+    | undefined
   /** `changeCount` of the tables after the last cut. */
   #cutChanges: number | undefined
 
@@ -57,8 +63,9 @@ export class Snapshots {
   }
 
   async #take(open: OpenFiles): Promise<Taken> {
-    const { broker, files, log: archive, uploads, writer } = this.#parts
+    const { broker, files, log: archive, standIns, uploads, writer } = this.#parts
     const { store } = broker
+    const replaced = standIns.cut()
     const { minOffset: logStart, writtenEnd: end } = store.log
     const head = this.#head()
     const own = store.segments.all.filter(({ object }) => object === undefined)
@@ -73,18 +80,31 @@ export class Snapshots {
     const facts = await this.#facts()
     await this.#whenCommitted(end)
     for (const job of jobs) await job()
-    const copies = Object.fromEntries(
-      own.flatMap((segment) => {
-        const copy = uploads.copies.get(segment)
+    const saved = [...replaced.values()].flat()
+    const copies = Object.fromEntries([
+      ...own.flatMap((segment) => {
+        const copy = replaced.has(segment.name) ? undefined : uploads.copies.get(segment)
         return copy ? [[segment.name, copy]] : []
       }),
-    )
-    if (facts !== this.#last?.base || JSON.stringify(copies) !== JSON.stringify(this.#last.base.copies)) {
-      const base = { ...facts, copies }
-      this.#last = { base, logStart, key: await writer.sparedDocument(base) }
+      ...saved.map(({ copy, entry }) => [entry.name, copy]),
+    ])
+    if (facts !== this.#last?.facts || JSON.stringify(copies) !== JSON.stringify(this.#last.base.copies)) {
+      const segments = facts.segments && {
+        ...facts.segments,
+        segments: facts.segments.segments.flatMap(
+          (each) => replaced.get(each.name)?.map(({ entry }) => entry) ?? each,
+        ),
+      }
+      const base = { ...facts, segments, copies }
+      this.#last = { base, facts, logStart, key: await writer.sparedDocument(base) }
     }
+    const topics = new Set([...saved, ...archive.pieces].flatMap(({ withheld = [] }) => withheld))
+    const withheld = topics.size > 0 ? [...topics].sort() : undefined
     const log = { ...head.log, pieces: archive.pieces, tail: tailPart && (await markOf(tail, tailPart)) }
-    return { snapshot: { ...head, log, files: files.files, base: this.#last.key }, base: this.#last.base }
+    return {
+      snapshot: { ...head, log, withheld, files: files.files, base: this.#last.key },
+      base: this.#last.base,
+    }
   }
 
   /** Unchanged tables keep their cut, so that an idle broker uploads nothing. */
@@ -119,14 +139,14 @@ export class Snapshots {
     }
   }
 
-  /** Returns the last base if that is still right. */
-  async #facts(): Promise<Omit<SnapshotBase, 'copies'>> {
+  /** Returns the last ones if they are still right. */
+  async #facts(): Promise<Facts> {
     const { broker } = this.#parts
     const { deletions, log, segments } = broker.store
     const [deletedTopics, { manifest }, { minOffset, writtenEnd }] = [[...deletions.all], segments, log]
     const last = this.#last
-    const isSame = last?.logStart === minOffset && last.base.segments === manifest
-    if (isSame && last.base.deletedTopics.join() === deletedTopics.join()) return last.base
+    const isSame = last?.logStart === minOffset && last.facts.segments === manifest
+    if (isSame && last.facts.deletedTopics.join() === deletedTopics.join()) return last.facts
     const queueStarts = await queueStartsOf(broker)
     // a start counts only for a queue without records in the cut, and only these two events can have moved that
     const known = new Map(deletedTopics)

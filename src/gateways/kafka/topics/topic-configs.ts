@@ -5,9 +5,8 @@ import {
   checkWithoutBucket,
   KAFKA_SETTINGS,
   kafkaRuleOf,
-  LOCAL_MARK,
-  REMOTE_STORAGE,
 } from '../../../protocol/model/kafka-settings.ts'
+import { LOCAL_MARK, REMOTE_STORAGE } from '../../../protocol/model/remote-storage.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'

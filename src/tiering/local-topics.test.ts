@@ -1,0 +1,166 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
+import { dlqTopicOf, SystemTopic } from '../protocol/model/names.ts'
+import { LOCAL_MARK, REMOTE_STORAGE } from '../protocol/model/remote-storage.ts'
+import { encodeTablesSync, takeTableSync } from '../replication/replica-tables.ts'
+import { SavedSeat } from './owner/seat.ts'
+import { TestTier } from './test-kit/test-tier.ts'
+import { TestTools } from './test-kit/test-tools.ts'
+
+const LOCAL = { [REMOTE_STORAGE]: 'false', [LOCAL_MARK]: 'true' }
+const SNAPSHOT_MS = 11_000
+
+/** Its sweeps delete nothing, so that the bucket has all that was ever uploaded. */
+function newTier(): TestTier {
+  const tier = new TestTier({ tier: { deleteDelayMs: 10 ** 9 } })
+  tier.topic('home', LOCAL)
+  return tier
+}
+
+function isUploaded({ bucket }: TestTier, text: string): boolean {
+  return [...bucket.objects.values()].some((content) => content.includes(text))
+}
+
+async function restored(tier: TestTier) {
+  await tier.clock.advance(SNAPSHOT_MS)
+  const tools = new TestTools(tier)
+  assert.deepEqual([tier.status.problem, await tools.verify(true)], [undefined, []])
+  const { problems, stores } = await tools.restore()
+  assert.deepEqual(problems, [])
+  return { next: await tools.start(), withheld: stores[0]?.snapshot.withheld }
+}
+
+describe('A topic with remote.storage.enable=false', () => {
+  it('stays on the disk, and a restore continues after its offsets', async () => {
+    const tier = newTier()
+    const [home, away]: [string[], string[]] = [[], []]
+    for (let round = 0; round < 3; round++) {
+      if (round > 0) await tier.offload()
+      for (const bytes of [0, 3000, 200]) {
+        home.push(...(await tier.send('home', 2, bytes)))
+        away.push(...(await tier.send('away', 2)))
+      }
+      await tier.clock.advance(SNAPSHOT_MS)
+    }
+    assert.deepEqual([isUploaded(tier, 'home-'), isUploaded(tier, 'away-17')], [false, true])
+    assert.ok(tier.store.segments.runsOf({ topic: 'away', queueId: 0 }).every((run) => run.segment.isRemote))
+    assert.deepEqual(await tier.bodies('home'), home)
+
+    const { next, withheld } = await restored(tier)
+    assert.deepEqual([withheld, await next.bodies('home'), await next.bodies('away')], [['home'], [], away])
+    assert.deepEqual(await next.send('home', 1, 0), ['home-18'])
+    assert.deepEqual(await next.bodies('home'), ['home-18'])
+    await next.offload()
+    assert.deepEqual([await next.bodies('home'), isUploaded(next, 'home-')], [['home-18'], false])
+    assert.deepEqual(
+      next.problems.filter((text) => /damage|lost/.test(text)),
+      [],
+    )
+  })
+
+  for (const isSorted of [false, true])
+    it(`keeps its timers and dead letters too, in ${isSorted ? 'segments' : 'the log'}`, async () => {
+      const tier = newTier()
+      const dead = tier.test.topic(dlqTopicOf('g'), 1).name
+      tier.topic('away')
+      const properties = { TIMER_DELIVER_MS: String(tier.clock.nowMs() + 600_000) }
+      for (const topic of ['home', 'away', 'home']) {
+        tier.test.put({ topic, body: `${topic}-timer`, properties })
+        tier.test.put({ topic, body: `${topic}-delay`, properties: { DELAY: '14' } })
+        await tier.test.send({ topic: dead, body: `${topic}-dead`, properties: { RETRY_TOPIC: topic } })
+      }
+      assert.equal(tier.store.queues.existing(SystemTopic.TIMER, 0)?.maxOffset, 3)
+      await tier.clock.advance(SNAPSHOT_MS)
+      if (isSorted) await tier.offload()
+      const { next } = await restored(tier)
+      await next.clock.advance(600_000)
+      assert.equal(isUploaded(tier, 'home-'), false)
+      assert.deepEqual(
+        [await next.bodies('home'), (await next.bodies('away')).sort(), await next.bodies(dead)],
+        [[], ['away-delay', 'away-timer'], ['away-dead']],
+      )
+    })
+
+  for (const isBack of [false, true])
+    it(isBack ? 'is uploaded after a switch back' : 'keeps the history that it had before', async () => {
+      const tier = newTier()
+      const old = await tier.send('orders', 5)
+      await tier.offload()
+      tier.topic('orders', LOCAL)
+      const kept = await tier.send('orders', 2)
+      await tier.offload()
+      kept.push(...(await tier.send('orders', 1)))
+      await tier.clock.advance(SNAPSHOT_MS)
+      assert.deepEqual(await tier.bodies('orders'), [...old, ...kept])
+      assert.ok(!kept.some((body) => isUploaded(tier, body.trim())))
+      if (isBack) tier.topic('orders')
+      await tier.clock.advance(60_000)
+      const runs = tier.store.segments.runsOf({ topic: 'orders', queueId: 0 })
+      assert.deepEqual(
+        runs.map(({ segment }) => segment.isRemote),
+        [true, isBack],
+      )
+      const { next, withheld } = await restored(tier)
+      assert.deepEqual(
+        [withheld, await next.bodies('orders')],
+        isBack ? [undefined, [...old, ...kept]] : [['orders'], old],
+      )
+    })
+
+  it('does not leave with the segment of its neighbours, or after its deletion', async () => {
+    const tier = newTier()
+    tier.topic('gone', LOCAL)
+    tier.topic('freed', LOCAL)
+    await tier.clock.advance(SNAPSHOT_MS)
+    tier.setOutage(true)
+    const bodies = [await tier.send('freed', 2), await tier.send('away', 2)]
+    for (const topic of ['home', 'gone', 'late']) await tier.send(topic, 2)
+    await tier.offload()
+    await tier.send('gone', 1)
+    await tier.done(Promise.resolve(tier.broker.definitions.deleteTopic('gone')))
+    tier.topic('late', LOCAL)
+    tier.topic('freed')
+    tier.setOutage(false)
+    await tier.clock.advance(90_000)
+    assert.deepEqual(
+      ['home-', 'gone-', 'late-'].filter((text) => isUploaded(tier, text)),
+      [],
+    )
+    for (const topic of ['freed', 'away'])
+      assert.ok(tier.store.segments.runsOf({ topic, queueId: 0 }).every((run) => run.segment.isRemote))
+    const { next } = await restored(tier)
+    assert.deepEqual([await next.bodies('freed'), await next.bodies('away')], bodies)
+  })
+
+  it('leaves no transaction open after a restore', async () => {
+    const tier = newTier()
+    tier.topic(TEST_TOPIC, LOCAL)
+    const producers = new TestProducers(tier.test)
+    await producers.sendOpen(1, 'secret')
+    await tier.offload()
+    await producers.end(1, 'commit')
+    const { next } = await restored(tier)
+    await next.send(TEST_TOPIC, 1, 0)
+    assert.deepEqual(await next.done(new TestProducers(next.test).bodies()), ['orders-2'])
+    assert.equal(isUploaded(tier, 'secret'), false)
+  })
+
+  it('lets a promoted slave fetch the rest of the others', async () => {
+    const master = newTier()
+    const home = await master.send('home', 1)
+    await master.clock.advance(SNAPSHOT_MS)
+    const disk = master.disk.copy({ clock: master.clock })
+    new SavedSeat(disk, master.store.settings.rootDir).change({ folderId: 'of the master' })
+    const slave = master.beside(disk)
+    await master.clock.advance(100)
+    for (const [name, content] of encodeTablesSync(master.broker.tableCopies.contents()))
+      takeTableSync(slave.broker.tableCopies, name, content)
+    await master.send('home', 2)
+    const away = await master.send('away', 1)
+    await master.clock.advance(SNAPSHOT_MS)
+    await slave.done(slave.store.tier?.fetchRest() ?? assert.fail())
+    await slave.clock.advance(1000)
+    assert.deepEqual([await slave.bodies('home'), await slave.bodies('away')], [home, away])
+  })
+})

@@ -1,0 +1,80 @@
+import type { Broker } from '../../broker/broker.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { ProducerMark } from '../../protocol/message/producer-mark.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { withheldFormOf } from '../../protocol/message/withheld-record.ts'
+import { hasCopies } from '../../protocol/model/copy-topics.ts'
+import { passAll } from '../../store/commit-log/log-gap.ts'
+import { LogWalk } from '../../store/commit-log/log-walk.ts'
+import { type LogBytes, lastWhole } from '../../store/commit-log/whole-records.ts'
+import { TRACE_TOPIC } from '../../store/segments/run.ts'
+
+const ORIGINS = [PropertyName.REAL_TOPIC, PropertyName.RETRY_TOPIC, PropertyName.DLQ_ORIGIN_TOPIC]
+const READ_BYTES = 256 * 1024
+
+const [properties, mark, traced] = [new PropertyScan(), new ProducerMark(), new RecordScan()]
+
+/** Decides what one object may not have, by the settings at its creation (docs/internals/tiering.md#local-topics). */
+export class Withholding {
+  /** The local topics of which it has met a message. */
+  readonly topics = new Set<string>()
+  readonly #local: ReadonlySet<string>
+  readonly #deletions: ReadonlyMap<string, number>
+
+  /** @param from log offset of the first record. A topic that was deleted after it may have been local */
+  constructor({ policies, store }: Broker, from: number) {
+    this.#local = policies.localTopics()
+    this.#deletions = new Map([...store.deletions.all].filter(([, end]) => end > from))
+  }
+
+  get isNeeded(): boolean {
+    return this.#local.size + this.#deletions.size > 0
+  }
+
+  /** Whether a record is a message of a local topic, or a copy of one. */
+  covers(record: RecordScan): boolean {
+    const { bodyAt, bodyEnd, buffer, physicalOffset, topic } = record
+    if (topic === TRACE_TOPIC && record !== traced) {
+      traced.readChecked(buffer, bodyAt)
+      return this.covers(traced)
+    }
+    if (physicalOffset < (this.#deletions.get(topic) ?? 0)) return true
+    const isOwn = this.#local.has(topic)
+    if (!isOwn && !hasCopies(topic)) return false
+    properties.read(buffer, record.propertiesAt, record.propertiesEnd)
+    // without its marker, a transaction would stay open
+    if (bodyAt === bodyEnd && mark.read(properties) && mark.isMarker) return false
+    const origin = isOwn
+      ? topic
+      : ORIGINS.map((name) => properties.optionalText(name) ?? '').find((each) => this.#local.has(each))
+    if (origin !== undefined) this.topics.add(origin)
+    return origin !== undefined
+  }
+
+  /** Replaces these records in a chunk of the log. Damaged parts become zeros, because their topic is unknown. */
+  apply(chunk: Buffer, from: number, log: LogBytes): void {
+    const end = from + chunk.length
+    const placeOf = (offset: number): number => Math.min(Math.max(offset - from, 0), chunk.length)
+    const gaps = passAll(end, (gap) => chunk.fill(0, placeOf(gap.from), placeOf(gap.end)))
+    const first = lastWhole(log, from, Number.POSITIVE_INFINITY)?.at ?? log.startOf(from)
+    const walk = new LogWalk(log, first, gaps, READ_BYTES)
+    while (walk.end < end && walk.next()) {
+      const at = walk.record.physicalOffset
+      if (walk.end > from && at < end && this.covers(walk.record))
+        withheldFormOf(walk.record).copy(chunk, placeOf(at), Math.max(from - at, 0))
+    }
+    chunk.fill(0, placeOf(walk.end))
+  }
+}
+
+/** Whether an object lacks messages that the bucket may have by now. @param from a log offset within it */
+export function lacksUploadable(
+  { policies, store }: Broker,
+  withheld: readonly string[],
+  from: number,
+): boolean {
+  return withheld.some(
+    (topic) => !policies.of(topic).isLocal && (store.deletions.all.get(topic) ?? 0) <= from,
+  )
+}
