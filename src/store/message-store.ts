@@ -540,6 +540,7 @@ export class MessageStore extends StoreParts {
 
   #releaseAll(): void {
     this.index?.close()
+    this.timeIndex.close()
     this.segments.close()
     this.handles.closeAll()
     this.#lock?.release()

@@ -9,6 +9,7 @@ import { UNSAVED_FILE } from './commit-log/unsaved-copy.ts'
 import { QUEUE_ENDS_FILE } from './consume-queue/queue-ends.ts'
 import { QUEUE_SIZE_FILE } from './consume-queue/queue-file-size.ts'
 import { INVENTORY_FILE } from './consume-queue/queue-inventory.ts'
+import { TIME_INDEX_FOLDER } from './consume-queue/time-index.ts'
 import { EXPIRED_FOLDER, TRUNCATION_FILE } from './copy/log-truncation.ts'
 import { REPLACED_FOLDER } from './copy/replaced-files.ts'
 import { ENTRY_CHECKSUMS_FOLDER } from './files/entry-checksums.ts'
@@ -38,6 +39,7 @@ export const storeFiles: readonly StoreFile[] = [
   INDEX_FOLDER,
   CHECKSUMS_FOLDER,
   ENTRY_CHECKSUMS_FOLDER,
+  TIME_INDEX_FOLDER,
   RUNS_FOLDER,
   MANIFEST_FOLDER,
   SCRUB_FILE,

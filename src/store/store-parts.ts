@@ -20,6 +20,7 @@ import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
 import { ConsumeQueueTable } from './consume-queue/consume-queue-table.ts'
 import { DelayLevels } from './consume-queue/delay-levels.ts'
 import { TagsCode } from './consume-queue/tags-code.ts'
+import { TimeIndex } from './consume-queue/time-index.ts'
 import { TopicDeletions } from './consume-queue/topic-deletions.ts'
 import { LONG_NAMES } from './consume-queue/topic-folders.ts'
 import { LogExcerpts } from './damage/log-excerpts.ts'
@@ -70,6 +71,7 @@ export abstract class StoreParts {
   readonly sealed: SealedRecords
   readonly checksums: LogChecksums
   readonly entryChecksums: EntryChecksums
+  readonly timeIndex: TimeIndex<ConsumeQueue>
   readonly entryAudit: EntryAudit
   readonly scrubber: Scrubber
   readonly queues: ConsumeQueueTable
@@ -201,6 +203,11 @@ export abstract class StoreParts {
       lookup: this.lookup,
       quick: quickReads,
     })
+    this.timeIndex = new TimeIndex<ConsumeQueue>({
+      ...{ disk: worn, rootDir, logger, slices: new WorkSlices(clock) },
+      storedMsAt: (queue, offset) => this.search.storedMsAt(queue, offset),
+      isNeeded: (queue, span) => span.end > queue.localStart && !sealed.hasTimes(queue, span),
+    })
     const queueLog = storeQueueLog(this, {
       ...{ logger, holes, lookup: this.lookup },
       ...{ start: () => this.start, checkpointer: () => this.checkpointer, missing: () => this.#missing },
@@ -272,6 +279,7 @@ export abstract class StoreParts {
       ...parts,
       pipeline: this.pipeline,
       watch: this.watch,
+      timeIndex: this.timeIndex,
       beforePositions: () => {
         keepConfirmed()
         if (queues.hasBatches) saveBatchMark(disk, rootDir, this.features.state.used)

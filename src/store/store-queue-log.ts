@@ -8,7 +8,7 @@ import type { CheckpointWriter } from './recovery/checkpoint-writer.ts'
 import type { MissingEntries } from './recovery/missing-entries.ts'
 import type { StoreStart } from './recovery/store-start.ts'
 
-interface Store extends Pick<QueueLog, 'confirmedEnd' | 'entryChecksums' | 'sealed'> {
+interface Store extends Pick<QueueLog, 'confirmedEnd' | 'entryChecksums' | 'sealed' | 'timeIndex'> {
   readonly log: CommitLog
   readonly deletions: TopicDeletions
 }
@@ -43,6 +43,7 @@ export function storeQueueLog(
     },
     sealed: store.sealed,
     entryChecksums: store.entryChecksums,
+    timeIndex: store.timeIndex,
     lostBetween: (from, end) => holes.between(from, end),
     holds: (queue, entry, isNoted) => lookup.holds(queue, entry, isNoted),
     hasRecordOf: (queue, entry) => lookup.hasRecordOf(queue, entry),

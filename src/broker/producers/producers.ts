@@ -298,6 +298,7 @@ export class Producers implements BrokerFeature {
     draft.bornTimestampMs = this.#store.clock.nowMs()
     draft.bornHost = this.#storeHost()
     draft.storeHost = draft.bornHost
+    draft.isMarker = true
     draft.properties = markerProperties(marker)
     draft.propertiesEnd = draft.properties.length
     return draft

@@ -196,7 +196,7 @@ export class TopicSizes {
     const { log, queues, segments } = store
     // taken first, so that records which arrive meanwhile do not count as dead
     const storedBytes = segments.local.reduce(
-      (sum, { layout }) => sum + layout.recordBytes,
+      (sum, { recordBytes }) => sum + recordBytes,
       store.confirmedEnd - log.minOffset,
     )
     // some system topics are in no table

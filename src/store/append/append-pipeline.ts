@@ -2,6 +2,7 @@ import { empty } from '../../base/empty.ts'
 import { errnoOf, isDiskFull, isOutOfFiles, MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
+import { latestMsOf } from '../../protocol/batch/latest-time.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
@@ -249,6 +250,7 @@ export class AppendPipeline {
     pending.counts[index] = record.count
     pending.tagsCodes[index] = tagsCode
     pending.storedMs[index] = record.storeTimestampMs
+    pending.latestMs[index] = latestMsOf(record)
     pending.waiters[index] = undefined
     pending.tokens[index] = 0
     pending.skipsSync[index] = 0
@@ -499,6 +501,7 @@ export class AppendPipeline {
       // the queue of a copy may begin later, or again after the topic was deleted
       if (this.isCopy) queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode, count)
       else queue.append(queueOffset, physicalOffset, bytes, tagsCode, count)
+      queue.addTime(count, bytes, pending.latestMs[index] as number, storedMs)
       queue.lastStoreTimestampMs = storedMs
       if (!queue.isTouched) {
         queue.isTouched = true

@@ -22,6 +22,8 @@ export class MessageDraft extends RecordDraft {
    * With SYNC_FLUSH: whether the response waits for the disk (unless the property WAIT is "false").
    */
   waitsForDisk = true
+  /** Whether it ends a Kafka transaction. */
+  isMarker = false
 
   /**
    * Whether the record gets an entry in its queue. Prepared and rolled-back messages of

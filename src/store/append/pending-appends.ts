@@ -1,3 +1,4 @@
+import { NEVER_MS } from '../../protocol/batch/latest-time.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { ANY_TAG } from '../consume-queue/queue-entry.ts'
 import type { MessageDraft } from './message-draft.ts'
@@ -54,6 +55,8 @@ export class PendingAppends {
   counts = new Int32Array(CAPACITY_MIN)
   tagsCodes = new Float64Array(CAPACITY_MIN)
   storedMs = new Float64Array(CAPACITY_MIN)
+  /** See `latestMsOf`. */
+  latestMs = new Float64Array(CAPACITY_MIN)
   tokens = new Float64Array(CAPACITY_MIN)
   /**
    * Index of the message's first key in `keys`. Its keys end where those of the next message begin.
@@ -101,6 +104,7 @@ export class PendingAppends {
     this.counts[index] = isBatch ? draft.count : 1
     this.tagsCodes[index] = isBatch ? ANY_TAG : draft.tagsCode
     this.storedMs[index] = draft.storeTimestampMs
+    this.latestMs[index] = draft.isMarker ? NEVER_MS : draft.bornTimestampMs
     this.skipsSync[index] = draft.waitsForDisk ? 0 : 1
     this.keysAt[index] = this.keysEnd
     for (let i = 0; i < keys.count; i++) this.keys[this.keysEnd++] = keys.hashes[i] as number
@@ -176,6 +180,7 @@ export class PendingAppends {
     this.counts = grown(this.counts, new Int32Array(capacity))
     this.tagsCodes = grown(this.tagsCodes, new Float64Array(capacity))
     this.storedMs = grown(this.storedMs, new Float64Array(capacity))
+    this.latestMs = grown(this.latestMs, new Float64Array(capacity))
     this.tokens = grown(this.tokens, new Float64Array(capacity))
     this.keysAt = grown(this.keysAt, new Int32Array(capacity))
     this.queueIds = grown(this.queueIds, new Int32Array(capacity))
@@ -196,6 +201,7 @@ export class PendingAppends {
       this.counts,
       this.tagsCodes,
       this.storedMs,
+      this.latestMs,
       this.tokens,
       this.keysAt,
       this.queueIds,

@@ -17,6 +17,7 @@ import {
 } from './queue-entry.ts'
 import { beginOf, entryOf, findEnd, findLast, followsGap, isPossible } from './queue-search.ts'
 import { QueueTail } from './queue-tail.ts'
+import type { QueueTimes } from './queue-times.ts'
 
 /**
  * Capacity from which on the older half of the entries is dropped from memory once the files have
@@ -76,6 +77,8 @@ export class ConsumeQueue implements ArrivalSource {
   maxOffset = 0
   /** Store time of the last message dispatched since the start; 0 when there was none. */
   lastStoreTimestampMs = 0
+  /** Belongs to the `TimeIndex`. */
+  times: QueueTimes | undefined
   readonly #log: QueueLog
   #isOpen = false
   #isDeleted = false
@@ -250,6 +253,11 @@ export class ConsumeQueue implements ArrivalSource {
     if (this.tail.isFull) this.#makeRoom()
     this.tail.push(queueOffset, physicalOffset, bytes, tagsCode, count)
     this.maxOffset = queueOffset + count
+  }
+
+  /** Called after the entry of an intact record was appended. See `latestMsOf`. */
+  addTime(count: number, bytes: number, latestMs: number, storedMs: number): void {
+    this.#log.timeIndex.add(this, this.maxOffset - count, count, bytes, latestMs, storedMs)
   }
 
   /**
@@ -487,6 +495,7 @@ export class ConsumeQueue implements ArrivalSource {
     this.#syncedOffset = end
     this.#isInDoubt = false
     this.tail.clear(end)
+    this.times = undefined
     this.#logStartOf = -1
     this.#lastRecordAt = -1
   }
@@ -610,6 +619,7 @@ export class ConsumeQueue implements ArrivalSource {
 
   #cutTo(end: number): void {
     this.tail.cutTo(end)
+    this.times = undefined
     this.maxOffset = end
     this.nextOffset = end
     this.#logStartOf = -1

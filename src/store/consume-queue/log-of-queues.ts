@@ -2,6 +2,7 @@ import type { EntryChecksums } from '../files/entry-checksums.ts'
 import type { QueueEnd } from './queue-ends.ts'
 import type { QueueEntry } from './queue-entry.ts'
 import type { SealedEntries } from './sealed-entries.ts'
+import type { IndexedQueue, TimeIndex } from './time-index.ts'
 
 /** The functions of the log that a queue uses. */
 export interface LogOfQueues<Queue> {
@@ -19,6 +20,7 @@ export interface LogOfQueues<Queue> {
   readonly isRecovering: boolean
   readonly sealed: SealedEntries<Queue>
   readonly entryChecksums: EntryChecksums
+  readonly timeIndex: TimeIndex<Queue & IndexedQueue>
   /** Start of the first lost file of the log between two offsets; undefined if there is none. */
   lostBetween(from: number, end: number): number | undefined
   /** See `RecordLookup.holds`. */

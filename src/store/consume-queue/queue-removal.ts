@@ -141,6 +141,7 @@ export class QueueRemoval {
       this.#disk.unlinkSync(`${dir}/${name}`)
     }
     this.#removeDir(topic, dir)
+    this.#log.timeIndex.delete({ topic, queueId })
     this.#folders.unreadable.forget(dir)
   }
 

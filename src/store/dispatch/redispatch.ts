@@ -1,3 +1,4 @@
+import { latestMsOf } from '../../protocol/batch/latest-time.ts'
 import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -108,6 +109,7 @@ export class Redispatch {
     const isNext = this.#strays.isNoneWaiting && queueOffset === queue.maxOffset
     if (isNext || this.#isTurnOf(queue, placed(queue, record, tagsCode), rules))
       this.#append(queue, record, tagsCode, rules)
+    if (isNext) addTime(queue, record)
   }
 
   /**
@@ -372,4 +374,10 @@ function hasBytes(buffer: Buffer, at: number, end: number, bytes: Buffer): boole
 /** Whether the record of an entry is damaged. */
 function isIn(gaps: readonly LogGap[], entry: QueueEntry | undefined): boolean {
   return gaps.some(({ from, end }) => entry && entry.physicalOffset >= from && entry.physicalOffset < end)
+}
+
+/** The times of a damaged record may be wrong. */
+function addTime(queue: ConsumeQueue, record: RecordScan): void {
+  if (record.queueOffset >= queue.entries.doubtedEnd)
+    queue.addTime(record.count, record.bytes, latestMsOf(record), record.storeTimestampMs)
 }

@@ -5,6 +5,7 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import { type EntryFields, entryFor, type QueueEntry } from '../consume-queue/queue-entry.ts'
 import type { SealedEntries } from '../consume-queue/sealed-entries.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
+import type { Range } from '../files/range-set.ts'
 import { type Run, runIndexFrom } from '../segments/run.ts'
 import type { SegmentReads } from '../segments/segment-reads.ts'
 import type { SealedBlock } from '../segments/segment-search.ts'
@@ -99,16 +100,10 @@ export class SealedRecords implements SealedEntries<ConsumeQueue> {
     return first < end ? Math.max(this.entryFrom(queue, first)?.queueOffset ?? end, first) : end
   }
 
-  /** Passes over the remote records that cannot have a producer's time from `timeMs` on. Otherwise a search would download them all. */
-  async searchStart(queue: ConsumeQueue, timeMs: number): Promise<number> {
-    const remoteEnd = this.remoteEnd(queue)
-    const run = this.#segments
-      .runsOf(queue)
-      .find(({ aheadMs, bytes, lastStoredMs }) => bytes > 0 && lastStoredMs + aheadMs >= timeMs)
-    if (!run || run.from >= remoteEnd) return remoteEnd
-    const fromMs = timeMs - run.aheadMs
-    if (fromMs <= run.firstStoredMs) return run.from
-    return (await this.reads.firstStored(queue, (storedMs) => storedMs >= fromMs)) ?? run.from
+  /** Whether a run with a time table has both ends of a range. */
+  hasTimes(queue: ConsumeQueue, { end, from }: Range): boolean {
+    const runs = this.#segments.runsOf(queue)
+    return [from, end - 1].every((offset) => Number.isFinite(runs[runIndexFrom(runs, offset)]?.latestMs))
   }
 
   /** The stored record that covers an offset. */

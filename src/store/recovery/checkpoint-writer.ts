@@ -78,6 +78,7 @@ export class CheckpointWriter {
   readonly #log: CommitLog
   readonly #checksums: LogChecksums
   readonly #entryChecksums: EntryChecksums
+  readonly #timeIndex: { save(): Promise<void> }
   readonly #queues: ConsumeQueueTable
   readonly #index: IndexService | undefined
   readonly #pipeline: AppendPipeline
@@ -102,6 +103,7 @@ export class CheckpointWriter {
     log: CommitLog
     checksums: LogChecksums
     entryChecksums: EntryChecksums
+    timeIndex: { save(): Promise<void> }
     queues: ConsumeQueueTable
     index: IndexService | undefined
     pipeline: AppendPipeline
@@ -118,6 +120,7 @@ export class CheckpointWriter {
     this.#log = parts.log
     this.#checksums = parts.checksums
     this.#entryChecksums = parts.entryChecksums
+    this.#timeIndex = parts.timeIndex
     this.#queues = parts.queues
     this.#index = parts.index
     this.#pipeline = parts.pipeline
@@ -259,6 +262,7 @@ export class CheckpointWriter {
     this.#checkpointTimer?.cancel()
     await this.#running
     await this.#round()
+    await this.#timeIndex.save()
   }
 
   /**
@@ -276,6 +280,7 @@ export class CheckpointWriter {
     this.#checkTimer = this.#host.clock.after(CHECK_INTERVAL_MS, () => {
       this.#checksums.write()
       this.#entryChecksums.write()
+      void this.#timeIndex.save()
       if (this.#isDue) this.#begin()
       this.#armCheck()
     })

@@ -358,7 +358,7 @@ export class Reclaimer {
 
   #usageOf(segment: Segment, liveBytes: number): Usage {
     const left = this.#leftBytes
-    const deadBytes = segment.layout.recordBytes - liveBytes
+    const deadBytes = segment.recordBytes - liveBytes
     if (left.has(segment)) left.set(segment, left.get(segment) ?? deadBytes)
     return { liveBytes, deadBytes: deadBytes - (left.get(segment) ?? 0) }
   }

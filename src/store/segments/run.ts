@@ -26,6 +26,8 @@ export interface WrittenRun extends QueueRange {
   readonly lastStoredMs: number
   /** No time that a producer has set is further ahead of its store time. */
   readonly aheadMs: number
+  /** No time that a producer has set is later. Infinity if a program before 0.13.0 has written some of its records. */
+  readonly latestMs: number
   /** Belongs to the writer. */
   readonly note: string
   /** Its rows in the block table. */

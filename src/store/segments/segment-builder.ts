@@ -1,9 +1,7 @@
 import type { File } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
-import { BatchAt } from '../../protocol/batch/batch-layout.ts'
-import { recordBatchOf } from '../../protocol/batch/stored-batch.ts'
-import { int64At } from '../../protocol/bytes/big-endian.ts'
+import { latestMsOf, NEVER_MS } from '../../protocol/batch/latest-time.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { bulkCrc } from '../files/bulk-crc.ts'
 import { writeFully } from './file-writes.ts'
@@ -56,6 +54,7 @@ export class SegmentBuilder {
   readonly #parts: Parts
   readonly #runs: GrowingRun[] = []
   readonly #rows: number[] = []
+  readonly #times: number[] = []
   readonly #record = new RecordScan()
   #lookups = new Float64Array(256)
   #lookupCount = 0
@@ -90,6 +89,7 @@ export class SegmentBuilder {
       firstStoredMs: 0,
       lastStoredMs: 0,
       aheadMs: 0,
+      latestMs: NEVER_MS,
       firstBlock: 0,
       endBlock: 0,
       blocks: [],
@@ -115,6 +115,7 @@ export class SegmentBuilder {
     const block = this.#rows.length / ROW_VALUES
     record.readChecked(records, 0)
     const from = record.queueOffset
+    let latestMs = NEVER_MS
     if (run.bytes === 0) {
       run.firstStoredMs = record.storeTimestampMs
       run.lastPosition = 0
@@ -124,12 +125,16 @@ export class SegmentBuilder {
       run.firstPosition = Math.min(run.firstPosition, record.physicalOffset)
       run.lastPosition = Math.max(run.lastPosition, record.physicalOffset + record.count - 1)
       run.lastStoredMs = Math.max(run.lastStoredMs, record.storeTimestampMs)
-      run.aheadMs = Math.max(run.aheadMs, latestMsOf(record) - record.storeTimestampMs)
+      const timeMs = latestMsOf(record)
+      latestMs = Math.max(latestMs, timeMs)
+      run.aheadMs = Math.max(run.aheadMs, timeMs - record.storeTimestampMs)
       this.#index(record, block)
     }
     run.end = record.queueOffset + record.count
     run.bytes += records.length
     run.blocks.push(block)
+    run.latestMs = Math.max(run.latestMs, latestMs)
+    this.#times.push(latestMs)
     const place = { at: this.bytes, bytes: records.length, crc: bulkCrc(records, 0, records.length) }
     pushAll(this.#rows, rowValues({ from, end: run.end, lastStoredMs: run.lastStoredMs, ...place }))
     this.bytes += records.length
@@ -145,26 +150,27 @@ export class SegmentBuilder {
   /** Writes the tables and the directory, and syncs the content. */
   async finish(): Promise<{ directory: Directory; sealed: Buffer }> {
     const { head, slices } = this.#parts
-    const recordBytes = this.bytes
-    const rows = await this.#orderBlocks()
+    const { rows, times } = await this.#orderBlocks()
     const lookups = await sortedSet(this.#lookups.subarray(0, this.#lookupCount), slices)
-    for (const table of [rows, lookups, rows]) {
-      for (let first = 0; first < table.length; first += PAGE_VALUES) {
-        this.#append(encodePage(table.subarray(first, first + PAGE_VALUES), pageSeed(head.name, this.bytes)))
-        if (this.isWriteDue) await this.write()
-        else if (slices.isDue()) await slices.pause()
-      }
-    }
-    const directory = directoryOf(
-      { ...head, recordBytes, lookupCount: lookups.length, fences: fencesOf(lookups) },
-      this.#runs,
-    )
+    await this.#appendTable(times)
+    const sizes = { recordBytes: this.bytes, timeCount: times.length, lookupCount: lookups.length }
+    for (const table of [rows, lookups, rows]) await this.#appendTable(table)
+    const directory = directoryOf({ ...head, ...sizes, fences: fencesOf(lookups) }, this.#runs)
     const sealed = sealJson(directory)
     this.#append(sealed)
     this.#append(sealed)
     await this.write()
     await this.file.datasync()
     return { directory, sealed }
+  }
+
+  async #appendTable(table: Float64Array): Promise<void> {
+    const { head, slices } = this.#parts
+    for (let first = 0; first < table.length; first += PAGE_VALUES) {
+      this.#append(encodePage(table.subarray(first, first + PAGE_VALUES), pageSeed(head.name, this.bytes)))
+      if (this.isWriteDue) await this.write()
+      else if (slices.isDue()) await slices.pause()
+    }
   }
 
   #append(content: Buffer): void {
@@ -193,16 +199,18 @@ export class SegmentBuilder {
     this.#lookups[this.#lookupCount++] = key * BLOCKS_MAX + block
   }
 
-  /** Numbers the blocks run by run, and returns the block table. */
-  async #orderBlocks(): Promise<Float64Array> {
+  /** Numbers the blocks run by run, and returns the block table and the time table. */
+  async #orderBlocks(): Promise<Record<'rows' | 'times', Float64Array>> {
     const { slices } = this.#parts
     const rows = new Float64Array(this.#rows.length)
     const numbers = new Int32Array(rows.length / ROW_VALUES)
+    const times = new Float64Array(numbers.length)
     let next = 0
     for (const run of this.#runs) {
       run.firstBlock = next
       for (const block of run.blocks) {
         rows.set(this.#rows.slice(block * ROW_VALUES, (block + 1) * ROW_VALUES), next * ROW_VALUES)
+        times[next] = this.#times[block] as number
         numbers[block] = next++
       }
       run.endBlock = next
@@ -214,7 +222,7 @@ export class SegmentBuilder {
       this.#lookups[index] = value - block + (numbers[block] as number)
       if (index % PAGE_VALUES === 0 && slices.isDue()) await slices.pause()
     }
-    return rows
+    return { rows, times }
   }
 }
 
@@ -224,9 +232,4 @@ function fencesOf(lookups: Float64Array): number[] | undefined {
     { length: FENCES },
     (_, fence) => lookups[fenceIndex(fence, FENCES, lookups.length)] as number,
   )
-}
-
-function latestMsOf(record: RecordScan): number {
-  const batch = record.isBatch && recordBatchOf(record)
-  return batch ? int64At(batch, BatchAt.MAX_TIME) : record.bornTimestampMs
 }

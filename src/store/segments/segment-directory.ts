@@ -15,6 +15,8 @@ type RunRow = readonly [
   endBlock: number,
   note: string,
   aheadMs: number,
+  /** JSON has null for Infinity. */
+  latestMs?: number | null,
 ]
 
 /** What a segment says about itself. */
@@ -23,6 +25,7 @@ export interface Directory {
   readonly logEnd: number
   readonly label: string
   readonly recordBytes: number
+  readonly timeCount?: number | undefined
   readonly lookupCount: number
   readonly fences?: readonly number[] | undefined
   readonly members?: readonly Member[]
@@ -54,6 +57,7 @@ export function directoryOf(
       run.endBlock,
       run.note,
       run.aheadMs,
+      run.latestMs,
     ]
   })
   return { ...head, topics: [...topics.keys()], runs }
@@ -84,6 +88,7 @@ export class DescribedSegment implements Segment {
     this.named = runs
     this.layout = {
       recordBytes: directory.recordBytes,
+      timeCount: directory.timeCount,
       lookupCount: directory.lookupCount,
       blockCount: runs.at(-1)?.endBlock ?? 0,
       runCount: runs.length,
@@ -98,8 +103,9 @@ export class DescribedSegment implements Segment {
       fences: directory.fences,
     }
     this.members = directory.members?.map((member) => memberSegment(member, this.label))
-    this.recordBytes = this.members?.reduce((sum, each) => sum + each.recordBytes, 0) ?? directory.recordBytes
-    this.bytes = tableEnd(tablesOf(this.layout).blocksCopy) + 2 * directoryBytes
+    const { blocksCopy, times } = tablesOf(this.layout)
+    this.recordBytes = this.members?.reduce((sum, each) => sum + each.recordBytes, 0) ?? times.at
+    this.bytes = tableEnd(blocksCopy) + 2 * directoryBytes
   }
 
   get runs(): readonly Run[] {
@@ -122,6 +128,7 @@ function runsIn({ runs, topics }: Directory, segment: Segment): Run[] {
     endBlock: row[9],
     note: row[10],
     aheadMs: row[11],
+    latestMs: row[12] ?? Number.POSITIVE_INFINITY,
     segment,
     index,
     isCut: false,

@@ -1,9 +1,11 @@
-// blocks | block table | lookup table | block table | directory | directory (docs/internals/segments.md)
+// blocks | time table | block table | lookup table | block table | directory | directory (docs/internals/segments.md)
 import { bulkCrc } from '../files/bulk-crc.ts'
 
 export interface SegmentLayout {
-  /** Size of all blocks. */
+  /** Size of all blocks. It includes the time table, so that programs before 0.13.0 find the other tables. */
   readonly recordBytes: number
+  /** Number of values in the time table. Those programs write none. */
+  readonly timeCount?: number | undefined
   readonly blockCount: number
   readonly lookupCount: number
   readonly runCount: number
@@ -85,10 +87,14 @@ export function valueIn(page: Buffer, index: number): number {
   return page.readDoubleBE((index % PAGE_VALUES) * VALUE_BYTES)
 }
 
-export function tablesOf(layout: SegmentLayout): Record<'blocks' | 'lookups' | 'blocksCopy', Table> {
-  const blocks = { at: layout.recordBytes, valueCount: layout.blockCount * ROW_VALUES }
-  const lookups = { at: tableEnd(blocks), valueCount: layout.lookupCount }
-  return { blocks, lookups, blocksCopy: { at: tableEnd(lookups), valueCount: blocks.valueCount } }
+export function tablesOf(
+  layout: SegmentLayout,
+): Record<'times' | 'blocks' | 'lookups' | 'blocksCopy', Table> {
+  const { blockCount, lookupCount, recordBytes, timeCount = 0 } = layout
+  const times = { at: recordBytes - tableEnd({ at: 0, valueCount: timeCount }), valueCount: timeCount }
+  const blocks = { at: recordBytes, valueCount: blockCount * ROW_VALUES }
+  const lookups = { at: tableEnd(blocks), valueCount: lookupCount }
+  return { times, blocks, lookups, blocksCopy: { at: tableEnd(lookups), valueCount: blocks.valueCount } }
 }
 
 export function tableEnd({ at, valueCount }: Table): number {

@@ -46,10 +46,10 @@ export function dryWriter(
 }
 
 /** Disk space for a segment with the valid runs of this one, and `liveBytes` of its records. */
-export function spaceOf({ layout, runs }: Segment, liveBytes = layout.recordBytes): number {
-  const { directoryBytes, lookupCount, recordBytes, runCount } = layout
+export function spaceOf({ layout, recordBytes, runs }: Segment, liveBytes = recordBytes): number {
+  const { directoryBytes, lookupCount, runCount } = layout
   const blockCount = runs.reduce((sum, { endBlock, firstBlock }) => sum + endBlock - firstBlock, 0)
-  const valueCount = 2 * ROW_VALUES * blockCount + (lookupCount * liveBytes) / Math.max(recordBytes, 1)
+  const valueCount = (2 * ROW_VALUES + 1) * blockCount + (lookupCount * liveBytes) / Math.max(recordBytes, 1)
   const directories = (DIRECTORY_COPIES * directoryBytes * runs.length) / runCount
   return tableEnd({ at: liveBytes, valueCount }) + directories + ROUNDING_BYTES
 }

@@ -20,6 +20,8 @@ import {
 } from './segment-format.ts'
 import type { Search } from './segment-pieces.ts'
 
+export type TimedRow = BlockRow & Pick<Run, 'latestMs'>
+
 /** Searches the tables of one segment. It keeps the last page, so an instance serves one search. */
 export class SegmentTables {
   readonly #segment: Segment
@@ -48,6 +50,26 @@ export class SegmentTables {
     const index = block * ROW_VALUES
     const page = (yield* this.#page(blocks, index)) ?? (yield* this.#page(blocksCopy, index))
     return page && rowIn(page, block)
+  }
+
+  /** The rows of a run's blocks with their latest times. A time that is not stored, or damaged, is that of the run. */
+  *timedRows({ endBlock, firstBlock, latestMs }: Run): Search<TimedRow[]> {
+    const { times } = this.#tables
+    // a fold reads the runs of a volume one after the other
+    const endRead = this.#segment.members ? Number.POSITIVE_INFINITY : endBlock
+    const latest: number[] = []
+    for (let block = firstBlock; block < endBlock; block++) {
+      this.expect(block, Math.min(block + GROUP_VALUES, endRead))
+      const page = block < times.valueCount ? yield* this.#page(times, block) : undefined
+      latest.push(page ? valueIn(page, block) : latestMs)
+    }
+    const rows: TimedRow[] = []
+    for (let block = firstBlock; block < endBlock; block++) {
+      this.expect(block * ROW_VALUES, Math.min(block * ROW_VALUES + GROUP_VALUES, endRead * ROW_VALUES))
+      const row = yield* this.row(block)
+      if (row) rows.push({ ...row, latestMs: latest[block - firstBlock] as number })
+    }
+    return rows
   }
 
   /** The first block of a run that may fulfil a condition which changes from false to true once; else `endBlock`. */

@@ -1,6 +1,6 @@
 // A volume is a segment without records. Each row of its block table stands for a run of another segment in the bucket.
 import type { Member, Run, Segment } from './run.ts'
-import { BLOCKS_MAX, type BlockRow } from './segment-format.ts'
+import { BLOCKS_MAX, type BlockRow, tablesOf } from './segment-format.ts'
 
 /** The members of a volume; any other segment itself. */
 export function leavesOf(segment: Segment): readonly Segment[] {
@@ -9,11 +9,10 @@ export function leavesOf(segment: Segment): readonly Segment[] {
 
 /** A member has no runs in memory. */
 export function memberSegment(member: Member, label: string): Segment {
-  const { recordBytes } = member.layout
   return {
     ...member,
     label,
-    recordBytes,
+    recordBytes: tablesOf(member.layout).times.at,
     isRemote: true,
     hasDeleted: false,
     members: undefined,
@@ -30,7 +29,7 @@ export function memberRow(
   return { from, end, lastStoredMs, bytes, at: member * BLOCKS_MAX + firstBlock, crc: endBlock }
 }
 
-/** The run that a row stands for, within the offsets of the volume's run. It can be empty. */
+/** The run that a row stands for, within the offsets and with the `latestMs` of the volume's run. It can be empty. */
 export function memberRun(run: Run, { at, bytes, crc, end, from, lastStoredMs }: BlockRow): Run {
   return {
     ...run,

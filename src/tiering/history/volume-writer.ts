@@ -35,7 +35,8 @@ export class VolumeWriter {
   readonly #members = new Map<Segment, number>()
   readonly #runs: WrittenRun[] = []
   readonly #unwritten: number[] = []
-  #rowCount = 0
+  /** One for each row. */
+  readonly #times: number[] = []
   #bytes = 0
 
   constructor(store: MessageStore, { file, name }: { readonly name: string; readonly file: File }) {
@@ -48,6 +49,13 @@ export class VolumeWriter {
   async write(folded: readonly Segment[]): Promise<{ entry: ManifestEntry; directory: Directory }> {
     const { clock, segments } = this.#store
     const [name, slices, chosen] = [this.#name, new WorkSlices(clock), new Set(folded)]
+    // the time table comes first, so it gets room for all rows that the runs can have
+    const timeCount = folded.reduce(
+      (sum, { layout, members, runs }) => sum + runs.length + (members ? layout.blockCount : 0),
+      0,
+    )
+    const recordBytes = tableEnd({ at: 0, valueCount: timeCount })
+    this.#bytes = recordBytes
     // all volumes have their queues in this order, so a later fold reads them from start to end
     for (const topic of segments.topics().sort()) {
       for (const queueId of segments.queueIdsOf(topic).sort((one, other) => one - other)) {
@@ -56,14 +64,10 @@ export class VolumeWriter {
       }
     }
     await this.#writePages(this.#unwritten)
-    await this.#copyTable()
-    const head = {
-      name,
-      logEnd: logEndOf(name),
-      label: folded[0]?.label ?? '',
-      recordBytes: 0,
-      lookupCount: 0,
-    }
+    await this.#copyTable(recordBytes)
+    await this.#writeTimes(timeCount)
+    const label = folded[0]?.label ?? ''
+    const head = { name, logEnd: logEndOf(name), label, recordBytes, timeCount, lookupCount: 0 }
     const directory = directoryOf({ ...head, members: [...this.#members.keys()].map(memberOf) }, this.#runs)
     const sealed = sealJson(directory)
     await this.#append([sealed, sealed])
@@ -78,7 +82,7 @@ export class VolumeWriter {
   }
 
   async #add(chain: readonly Run[]): Promise<void> {
-    const firstBlock = this.#rowCount
+    const firstBlock = this.#times.length
     let [bytes, lastStoredMs] = [0, 0]
     for (const outer of chain) {
       for (const run of outer.segment.members ? await memberRunsOf(this.#store.segments, outer) : [outer]) {
@@ -88,7 +92,7 @@ export class VolumeWriter {
         // a run without records has no time
         lastStoredMs = Math.max(lastStoredMs, run.lastStoredMs)
         pushAll(this.#unwritten, rowValues({ ...memberRow(run, member), lastStoredMs }))
-        this.#rowCount++
+        this.#times.push(run.latestMs)
       }
     }
     this.#runs.push({
@@ -97,15 +101,24 @@ export class VolumeWriter {
       firstPosition: lowestOf(chain.map((run) => run.firstPosition)),
       lastPosition: highestOf(chain.map((run) => run.lastPosition)),
       aheadMs: highestOf(chain.map((run) => run.aheadMs)),
+      latestMs: highestOf(chain.map((run) => run.latestMs)),
       firstStoredMs: chain.find((run) => run.bytes > 0)?.firstStoredMs ?? 0,
-      ...{ bytes, lastStoredMs, firstBlock, endBlock: this.#rowCount },
+      ...{ bytes, lastStoredMs, firstBlock, endBlock: this.#times.length },
     })
     while (this.#unwritten.length >= GROUP_VALUES)
       await this.#writePages(this.#unwritten.splice(0, GROUP_VALUES))
   }
 
-  async #copyTable(): Promise<void> {
-    const table = { at: 0, valueCount: this.#rowCount * ROW_VALUES }
+  async #writeTimes(count: number): Promise<void> {
+    if (this.#times.length > count) throw new MqError('busy', 'the history has changed meanwhile')
+    const end = this.#bytes
+    this.#bytes = 0
+    await this.#writePages(Array.from({ length: count }, (_, row) => this.#times[row] ?? 0))
+    this.#bytes = end
+  }
+
+  async #copyTable(tableAt: number): Promise<void> {
+    const table = { at: tableAt, valueCount: this.#times.length * ROW_VALUES }
     const group = Buffer.alloc(tableEnd({ at: 0, valueCount: GROUP_VALUES }))
     for (let first = 0; first < table.valueCount; first += GROUP_VALUES) {
       const [groupAt, end] = [pageOf(table, first).at, Math.min(first + GROUP_VALUES, table.valueCount)]

@@ -2,8 +2,8 @@ import { MqError } from '../../../base/errors.ts'
 import { whenLoaded } from '../../../base/not-loaded.ts'
 import { sideBySide } from '../../../base/side-by-side.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import type { Topic } from '../../../broker/metadata/topic-table.ts'
-import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
+import type { QueueView } from '../../../broker/view/queue-view.ts'
+import type { SearchOwner } from '../../../broker/view/time-scan.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -14,15 +14,12 @@ import { absenceOf } from '../partitions.ts'
 import { epochAt, epochErrorOf } from './leader-epochs.ts'
 import { ListOffsets, Wanted, wantedMinOf } from './list-offsets-api.ts'
 import { partitionView, permittedTopic, searchesOf, unreadableCode } from './readable.ts'
-import { TimeIndex, type TimeSearch } from './time-index.ts'
+import { TimeSearch } from './time-search.ts'
 
 type Request = RequestOf<typeof ListOffsets>
 type Response = ResponseOf<typeof ListOffsets>
 type WantedPartition = Request['topics'][number]['partitions'][number]
 type Listed = Draft<Response['topics'][number]['partitions'][number]>
-
-/** The last offsets of a partition can be markers, which have no time. */
-const RECENT_COUNT = 64
 
 /** ListOffsets: the start and the end of partitions, and offsets by the time of records. */
 export class OffsetLister {
@@ -40,8 +37,6 @@ export class OffsetLister {
     }),
   })
   readonly #parts: GatewayParts
-  /** Of the queues that were searched. A deleted queue takes its index with it. */
-  readonly #indexes = new WeakMap<ConsumeQueue, TimeIndex>()
   #isStopped = false
 
   constructor(parts: GatewayParts) {
@@ -86,7 +81,7 @@ export class OffsetLister {
     partitions: KafkaTopic,
     { currentLeaderEpoch, partition, timestamp }: WantedPartition,
     { isolationLevel, version }: { readonly isolationLevel: number; readonly version: number },
-    search: TimeSearch,
+    owner: SearchOwner,
   ): Promise<Listed> {
     const { broker } = this.#parts
     const unknown = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
@@ -111,11 +106,10 @@ export class OffsetLister {
       if (!view.isReady) await view.whenReady()
       const { end, queue } = view
       if (timestamp === Wanted.LATEST) return await listed(end)
-      const sinceMs = timestamp === Wanted.MAX_TIMESTAMP ? await this.#recentMs(view, search) : timestamp
-      const index = this.#indexOf(topic, queue, await broker.store.sealed.searchStart(queue, sinceMs))
+      const search = new TimeSearch(broker, queue, owner)
       const found = await (timestamp === Wanted.MAX_TIMESTAMP
-        ? index.latest(end, search)
-        : index.firstSince(timestamp, end, search))
+        ? search.latest(end)
+        : search.firstSince(timestamp, end))
       return topic.isDeleted ? unknown : { ...found, ...(found && (await listed(found.offset))) }
     } catch (error) {
       return { errorCode: unreadableCode(this.#parts, topic, queueId, error) }
@@ -127,24 +121,5 @@ export class OffsetLister {
     return wanted === Wanted.LATEST_TIERED
       ? sealed.tieredEnd(queue) - 1
       : Math.max(start, sealed.remoteEnd(queue))
-  }
-
-  /** A time that some record of a partition with remote records has reached; else 0. */
-  async #recentMs(view: QueueView, search: TimeSearch): Promise<number> {
-    const { policies, store, views } = this.#parts.broker
-    const { end, queue } = view
-    if (store.sealed.remoteEnd(queue) === 0) return 0
-    const index = new TimeIndex(views.ranges, view, policies.of(queue.topic), end - RECENT_COUNT)
-    return (await index.latest(end, search))?.timestamp ?? 0
-  }
-
-  #indexOf(topic: Topic, queue: ConsumeQueue, from: number): TimeIndex {
-    const { policies, views } = this.#parts.broker
-    const policy = policies.of(topic.name)
-    const known = this.#indexes.get(queue)
-    if (known?.policy === policy && known.reaches(from)) return known
-    const index = new TimeIndex(views.ranges, views.of(queue, 'topic', 'uncommitted'), policy, from)
-    this.#indexes.set(queue, index)
-    return index
   }
 }

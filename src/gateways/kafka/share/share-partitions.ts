@@ -1,7 +1,7 @@
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
 import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
-import { TimeIndex } from '../fetch/time-index.ts'
+import { TimeSearch } from '../fetch/time-search.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { SharePartition } from './share-partition.ts'
@@ -61,19 +61,13 @@ export class SharePartitions {
   }
 
   async #startOf(group: string, view: QueueView, isWanted: () => boolean): Promise<number> {
-    const { host, policies, views } = this.#parts.broker
+    const { broker } = this.#parts
+    const { clock } = broker.host
     const { shareStart } = groupSettingsOf(this.#parts, group)
     const { queue } = view
     const end = queue.maxOffset
     if (typeof shareStart !== 'number') return shareStart === 'earliest' ? view.start : end
-    const sinceMs = host.clock.nowMs() - shareStart
-    const index = new TimeIndex(
-      views.ranges,
-      views.of(queue, 'topic', 'uncommitted'),
-      policies.of(queue.topic),
-      await this.#parts.broker.store.sealed.searchStart(view.queue, sinceMs),
-    )
-    const search = { slices: new WorkSlices(host.clock, 4096), isWanted }
-    return (await index.firstSince(sinceMs, end, search))?.offset ?? end
+    const search = new TimeSearch(broker, queue, { slices: new WorkSlices(clock, 4096), isWanted })
+    return (await search.firstSince(clock.nowMs() - shareStart, end))?.offset ?? end
   }
 }

@@ -1,0 +1,249 @@
+import { createHash } from 'node:crypto'
+import { messageOf } from '../../base/errors.ts'
+import { firstIndexAsync } from '../../base/first-index.ts'
+import type { Disk, Logger } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
+import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
+import { isSystemTopic } from '../../protocol/model/names.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { bulkCrc } from '../files/bulk-crc.ts'
+import { writeAll } from '../files/file-sequence.ts'
+import { IndexedSpan, QueueTimes, RECORD_WEIGHT } from './queue-times.ts'
+
+export const TIME_INDEX_FOLDER = new StoreFile('ternmq/time-index/', {
+  about: 'for each queue, the latest time of each 2 MiB of its records',
+  detectedBy: 'log',
+  repairedFrom: 'log',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+})
+
+/** A row has these fields as float64, and then their CRC-32, which begins with a hash of the file's name. */
+const FIELDS = ['from', 'end', 'latestMs', 'lastStoredMs', 'lastOffset'] as const
+const CRC_AT = FIELDS.length * 8
+const ROW_BYTES = CRC_AT + 4
+const FILE_BYTES_MIN = 4096
+
+export interface IndexedQueue extends TopicQueue {
+  readonly isDeleted: boolean
+  times: QueueTimes | undefined
+}
+
+interface Parts<Queue> {
+  readonly disk: Disk
+  readonly rootDir: string
+  readonly logger: Logger
+  readonly slices: WorkSlices
+  storedMsAt(queue: Queue, queueOffset: number): Promise<number | undefined>
+  /** False once the records are deleted, or in a segment that has their times. */
+  isNeeded(queue: Queue, span: IndexedSpan): boolean
+}
+
+/**
+ * The times of the records that no segment describes (docs/internals/store.md#times-of-records). A search reads the
+ * records of the offsets that have no span, and adds them. So a lost or damaged file only costs time, and is not synced.
+ */
+export class TimeIndex<Queue extends IndexedQueue> {
+  readonly #parts: Parts<Queue>
+  readonly #dir: string
+  readonly #unsaved = new Set<Queue>()
+  #saving: Promise<void> | undefined
+  #hasFailed = false
+  #isClosed = false
+
+  constructor(parts: Parts<Queue>) {
+    this.#parts = parts
+    this.#dir = TIME_INDEX_FOLDER.pathIn(parts.rootDir)
+  }
+
+  /** Adds the record at the end of a queue. */
+  add(queue: Queue, from: number, count: number, bytes: number, latestMs: number, storedMs: number): void {
+    queue.times ??= new QueueTimes()
+    let span = queue.times.growing
+    if (!span || span.end !== from || span.isComplete) {
+      if (span && !isSystemTopic(queue.topic)) this.keep(queue, span)
+      span = new IndexedSpan(from)
+      queue.times.growing = span
+    }
+    span.add(from + count, bytes + RECORD_WEIGHT, latestMs, storedMs)
+  }
+
+  /** Takes over a span whose records were all read. */
+  keep(queue: Queue, span: IndexedSpan): void {
+    queue.times ??= new QueueTimes()
+    const { unsaved } = queue.times
+    const last = unsaved.at(-1)
+    if (last?.end === span.from && !last.isComplete) {
+      if (span.lastOffset >= 0) last.add(span.lastOffset + 1, span.weight, span.latestMs, span.lastStoredMs)
+      last.end = span.end
+    } else if (span.lastOffset >= 0) unsaved.push(span)
+    this.#unsaved.add(queue)
+  }
+
+  /**
+   * The known spans by their first offsets. They can overlap.
+   * @throws the disk's error; MqError busy
+   */
+  async spansOf(queue: Queue): Promise<IndexedSpan[]> {
+    const { growing, unsaved } = await this.#checked(queue)
+    return [...this.#read(queue), ...unsaved, ...(growing ? [growing] : [])].sort(byFrom)
+  }
+
+  /** Appends the complete spans to their files. Never rejects. */
+  save(): Promise<void> {
+    if (this.#unsaved.size > 0)
+      this.#saving ??= this.#saveAll().finally(() => {
+        this.#saving = undefined
+      })
+    return this.#saving ?? Promise.resolve()
+  }
+
+  /** @throws the disk's error */
+  delete(queue: TopicQueue): void {
+    const path = this.#pathOf(queue)
+    if (this.#parts.disk.statSync(path)) this.#parts.disk.unlinkSync(path)
+  }
+
+  /** Nothing is written after this. */
+  close(): void {
+    this.#isClosed = true
+  }
+
+  async #saveAll(): Promise<void> {
+    const { slices } = this.#parts
+    for (const queue of this.#unsaved) {
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (this.#isClosed) return
+      try {
+        const times = await this.#checked(queue)
+        this.#append(queue, times.unsaved.splice(0))
+        if (this.#sizeOf(queue) > times.fileBytesMax) this.#replace(queue, this.#neededOf(queue))
+      } catch (error) {
+        queue.times?.unsaved.splice(0)
+        this.#failed(error)
+      }
+      this.#unsaved.delete(queue)
+    }
+  }
+
+  #failed(error: unknown): void {
+    const text = 'could not save the times of records; a search by time reads these records instead'
+    if (!this.#hasFailed) this.#parts.logger.warn({ error: messageOf(error) }, text)
+    this.#hasFailed = true
+  }
+
+  async #checked(queue: Queue): Promise<QueueTimes> {
+    queue.times ??= new QueueTimes()
+    const { times } = queue
+    times.checked ??= this.#check(queue).catch((error) => {
+      times.checked = undefined
+      throw error
+    })
+    await times.checked
+    return times === queue.times ? times : this.#checked(queue)
+  }
+
+  /**
+   * The log may have been cut, or the topic created again, also by a program that does not know these files. Both
+   * replace the end of a queue. So a span whose last record is still there confirms all spans before it.
+   */
+  async #check(queue: Queue): Promise<void> {
+    const { times } = queue
+    const spans = this.#neededOf(queue).sort((one, other) => one.lastOffset - other.lastOffset)
+    const isStale = async (index: number): Promise<boolean> => {
+      const { lastOffset, lastStoredMs } = spans[index] as IndexedSpan
+      return (await this.#parts.storedMsAt(queue, lastOffset)) !== lastStoredMs
+    }
+    if (spans.length > 0 && (await isStale(spans.length - 1)))
+      spans.length = await firstIndexAsync(0, spans.length - 1, isStale)
+    if (times === queue.times) this.#replace(queue, spans)
+  }
+
+  #neededOf(queue: Queue): IndexedSpan[] {
+    return this.#read(queue).filter((span) => this.#parts.isNeeded(queue, span))
+  }
+
+  /** @param spans a part of those that the file has */
+  #replace(queue: Queue, spans: readonly IndexedSpan[]): void {
+    const bytes = spans.length * ROW_BYTES
+    if (queue.times) queue.times.fileBytesMax = Math.max(2 * bytes, FILE_BYTES_MIN)
+    if (this.#isClosed || queue.isDeleted || this.#sizeOf(queue) === bytes) return
+    this.delete(queue)
+    this.#append(queue, spans)
+  }
+
+  #read(queue: Queue): IndexedSpan[] {
+    const content = Buffer.alloc(this.#sizeOf(queue))
+    if (content.length === 0) return []
+    const path = this.#pathOf(queue)
+    const file = this.#parts.disk.openSync(path, 'read')
+    try {
+      file.readSync(content, 0)
+    } finally {
+      file.closeSync()
+    }
+    return spansIn(content, seedOf(queue))
+  }
+
+  /** It does not throw, so that a search also works on a full disk. */
+  #append(queue: Queue, spans: readonly IndexedSpan[]): void {
+    const { disk } = this.#parts
+    if (this.#isClosed || queue.isDeleted || spans.length === 0) return
+    try {
+      if (!disk.statSync(this.#dir)) disk.mkdirSync(this.#dir)
+      const file = disk.openSync(this.#pathOf(queue), 'create')
+      try {
+        writeAll(file, rowsOf(spans, seedOf(queue)), this.#sizeOf(queue))
+      } finally {
+        file.closeSync()
+      }
+      this.#hasFailed = false
+    } catch (error) {
+      this.#failed(error)
+    }
+  }
+
+  /** Without an incomplete row. */
+  #sizeOf(queue: Queue): number {
+    const bytes = this.#parts.disk.statSync(this.#pathOf(queue))?.sizeBytes ?? 0
+    return bytes - (bytes % ROW_BYTES)
+  }
+
+  #pathOf(queue: TopicQueue): string {
+    return `${this.#dir}/${nameOf(queue)}`
+  }
+}
+
+function nameOf({ queueId, topic }: TopicQueue): string {
+  return createHash('sha256').update(`${queueId} ${topic}`).digest('hex').slice(0, 32)
+}
+
+function seedOf(queue: TopicQueue): number {
+  return Number.parseInt(nameOf(queue).slice(0, 7), 16)
+}
+
+function rowsOf(spans: readonly IndexedSpan[], seed: number): Buffer {
+  const rows = Buffer.alloc(spans.length * ROW_BYTES)
+  for (const [row, span] of spans.entries()) {
+    const at = row * ROW_BYTES
+    for (const [index, field] of FIELDS.entries()) rows.writeDoubleBE(span[field], at + 8 * index)
+    rows.writeInt32BE(bulkCrc(rows, at, at + CRC_AT, seed), at + CRC_AT)
+  }
+  return rows
+}
+
+/** Leaves out damaged rows. */
+function spansIn(rows: Buffer, seed: number): IndexedSpan[] {
+  const spans: IndexedSpan[] = []
+  for (let at = 0; at < rows.length; at += ROW_BYTES) {
+    if (rows.readInt32BE(at + CRC_AT) !== bulkCrc(rows, at, at + CRC_AT, seed)) continue
+    const span = new IndexedSpan(0)
+    for (const [index, field] of FIELDS.entries()) span[field] = rows.readDoubleBE(at + 8 * index)
+    spans.push(span)
+  }
+  return spans
+}
+
+function byFrom(one: IndexedSpan, other: IndexedSpan): number {
+  return one.from - other.from
+}

@@ -1,0 +1,113 @@
+import { firstIndex } from '../../base/first-index.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { IndexedSpan } from '../consume-queue/queue-times.ts'
+import type { TimeIndex } from '../consume-queue/time-index.ts'
+import type { Range } from '../files/range-set.ts'
+import { partOf, type Run, type Segment } from '../segments/run.ts'
+import { SegmentTables } from '../segments/segment-tables.ts'
+import type { Segments } from '../segments/segments.ts'
+import { memberRun } from '../segments/volume.ts'
+
+/** Offsets of a queue, with limits for the times of their records. */
+export interface TimeSpan extends Range {
+  /** No producer has set a later time. */
+  readonly latestMs: number
+  readonly lastStoredMs: number
+  /** Divides it into smaller spans. @throws the disk's error; MqError busy */
+  readonly parts?: () => Promise<TimeSpan[]>
+  /** Set if nobody has indexed its records. Pass what they show to `TimeIndex.keep`. */
+  readonly isUnread?: boolean
+}
+
+interface Store {
+  readonly segments: Segments
+  readonly timeIndex: TimeIndex<ConsumeQueue>
+}
+
+const NO_LIMITS = { latestMs: Number.POSITIVE_INFINITY, lastStoredMs: Number.POSITIVE_INFINITY }
+
+/** Divides a queue into spans, for one search. Each list of spans is in the order of their offsets, without gaps. */
+export class TimeSpans {
+  readonly #store: Store
+  readonly #queue: ConsumeQueue
+  #indexed: Promise<TimeSpan[]> | undefined
+
+  constructor(store: Store, queue: ConsumeQueue) {
+    this.#store = store
+    this.#queue = queue
+  }
+
+  of(range: Range): TimeSpan[] {
+    const runs = this.#store.segments.runsOf(this.#queue).map((run) => this.#ofRun(run, run.segment))
+    return filled(runs, range, (gap) => ({ ...gap, ...NO_LIMITS, parts: () => this.#fromIndex(gap, unread) }))
+  }
+
+  /** @param named the segment that the store names: that of the run, or its volume */
+  #ofRun(run: Run, named: Segment): TimeSpan {
+    const inTables = (range: Range): TimeSpan => ({
+      ...range,
+      ...limitsOf(run, run),
+      parts: () => this.#fromTables(partOf(run, range.from, range.end)[0] ?? run, named),
+    })
+    const whole = inTables({ from: run.from, end: run.end })
+    return Number.isFinite(run.latestMs) ? whole : { ...whole, parts: () => this.#fromIndex(run, inTables) }
+  }
+
+  async #fromIndex(range: Range, ofGap: (gap: Range) => TimeSpan): Promise<TimeSpan[]> {
+    this.#indexed ??= this.#store.timeIndex.spansOf(this.#queue).then(withoutOverlaps)
+    return filled(await this.#indexed, range, ofGap)
+  }
+
+  async #fromTables(run: Run, named: Segment): Promise<TimeSpan[]> {
+    const { damage, reads } = this.#store.segments
+    const rows = await reads.find(function* () {
+      // its files may be gone
+      return named.named.length === 0 ? [] : yield* new SegmentTables(run.segment, damage).timedRows(run)
+    })
+    const spans = rows.map((row, index): TimeSpan => {
+      if (run.segment.members) return this.#ofRun({ ...memberRun(run, row), latestMs: row.latestMs }, named)
+      // the offsets between two intact rows have no record
+      const before = rows.length === run.endBlock - run.firstBlock ? (rows[index - 1]?.end ?? 0) : row.from
+      return { from: before, end: row.end, ...limitsOf(row, run), isUnread: !Number.isFinite(row.latestMs) }
+    })
+    return filled(spans, run, (gap) => ({ ...unread(gap), ...limitsOf(run, run) }))
+  }
+}
+
+/** A segment without a time table still shows how far times are ahead of the store time. */
+function limitsOf(
+  { lastStoredMs, latestMs }: Omit<TimeSpan, keyof Range>,
+  run: Run,
+): Omit<TimeSpan, keyof Range> {
+  return { lastStoredMs, latestMs: Math.min(latestMs, lastStoredMs + run.aheadMs) }
+}
+
+function unread(range: Range): TimeSpan {
+  return { ...range, ...NO_LIMITS, isUnread: true }
+}
+
+/** Copies the spans, because the newest ones still grow. */
+function withoutOverlaps(spans: readonly IndexedSpan[]): TimeSpan[] {
+  const disjoint: TimeSpan[] = []
+  for (const { end, from, lastStoredMs, latestMs } of spans) {
+    const before = disjoint.at(-1)?.end ?? 0
+    if (end > before) disjoint.push({ from: Math.max(from, before), end, latestMs, lastStoredMs })
+  }
+  return disjoint
+}
+
+/** Cuts ascending spans to a range, and adds one for each gap. */
+function filled(spans: readonly TimeSpan[], range: Range, ofGap: (gap: Range) => TimeSpan): TimeSpan[] {
+  const all: TimeSpan[] = []
+  let at = range.from
+  const first = firstIndex(0, spans.length, (index) => (spans[index] as TimeSpan).end > at)
+  for (let index = first; (spans[index]?.from ?? range.end) < range.end && at < range.end; index++) {
+    const span = spans[index] as TimeSpan
+    if (span.from > at) all.push(ofGap({ from: at, end: span.from }))
+    const part = { from: Math.max(at, span.from), end: Math.min(span.end, range.end) }
+    if (part.from < part.end) all.push({ ...span, ...part })
+    at = Math.max(at, part.end)
+  }
+  if (at < range.end) all.push(ofGap({ from: at, end: range.end }))
+  return all
+}
