@@ -12,6 +12,7 @@ import { RESERVE_TIME } from '../../protocol/model/reserve-time.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { Broker } from '../broker.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
+import { checkRecordTime } from '../retention/record-time-setting.ts'
 import { DELETED_RECORDS } from '../retention/retention-rule.ts'
 import type { SettingsChange, TopicState } from '../retention/topic-retention.ts'
 import { shuttingDown } from '../shutting-down.ts'
@@ -252,6 +253,7 @@ export class TopicAdmin {
     const { configs, named } = topicRetention.settingsAfter(wanted, present)
     const before = present.configs
     checkCompactable(this.#broker, wanted.topicName, before, configs)
+    checkRecordTime(store.features, before, configs)
     const seen = wanted.policy ? shownSettings(store, before) : before
     return { config, named, configs: withLocalMark(store, configs, { before, seen, named }) }
   }

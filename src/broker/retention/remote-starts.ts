@@ -1,14 +1,11 @@
 import { firstIndexAsync } from '../../base/first-index.ts'
-import { sideBySide } from '../../base/side-by-side.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { memberRunsOf } from '../../store/segments/member-runs.ts'
 import { type Run, runIndexFrom } from '../../store/segments/run.ts'
+import type { StartSearches } from './start-searches.ts'
 
-const SEARCHES = 8
-/** A queue is searched at most once in this time, however often passes run. */
-const PAUSE_MS = 15_000
 /** A search also notes the next starts, which saves the requests of later passes. */
 const MARKS_MAX = 32
 const MARK_MS = 1000
@@ -25,29 +22,17 @@ interface Cuts {
   readonly cuts: readonly { readonly offset: number; readonly bytes: number }[]
 }
 
-/** The searches that a queue waits for. */
-type Searches = Partial<Record<'time' | 'size', () => Promise<void>>>
-
-interface Listener {
-  /** Called when there are new results. */
-  onFound(): void
-  onError(error: unknown): void
-}
-
 /** Finds how far remote records have expired. Whole runs need no request, and the rest is searched in the background. */
 export class RemoteStarts {
   readonly #store: MessageStore
-  readonly #listener: Listener
+  readonly #searches: StartSearches
   /** In ascending order. The first one has the time that was searched. */
   readonly #marks = new WeakMap<ConsumeQueue, readonly Mark[]>()
   readonly #cuts = new WeakMap<ConsumeQueue, Cuts>()
-  readonly #pausedUntilMs = new WeakMap<ConsumeQueue, number>()
-  readonly #waiting = new Map<ConsumeQueue, Searches>()
-  #isSearching = false
 
-  constructor(store: MessageStore, listener: Listener) {
+  constructor(store: MessageStore, searches: StartSearches) {
     this.#store = store
-    this.#listener = listener
+    this.#searches = searches
   }
 
   /** An offset before which all records have expired. Undefined if the exact one needs no bucket. */
@@ -61,7 +46,7 @@ export class RemoteStarts {
     const marks = this.#marks.get(queue) ?? []
     const found = marks.findLast((mark) => mark.limitMs <= limitMs)
     const isKnown = run.firstStoredMs >= limitMs || (found !== undefined && found !== marks.at(-1))
-    if (!isKnown) this.#ask(queue, { time: () => this.#mark(queue, limitMs) })
+    if (!isKnown) this.#searches.ask(queue, { time: () => this.#mark(queue, limitMs) })
     return Math.max(runs[index - 1]?.end ?? 0, found?.offset ?? 0)
   }
 
@@ -73,31 +58,8 @@ export class RemoteStarts {
     const known = this.#cuts.get(queue)
     const cuts = known?.run.segment === run.segment && known.run.end === run.end ? known.cuts : []
     const found = cuts.findLast(({ bytes }) => bytes >= bytesMin)
-    if (found === cuts.at(-1)) this.#ask(queue, { size: () => this.#cut(queue, run, bytesMin) })
+    if (found === cuts.at(-1)) this.#searches.ask(queue, { size: () => this.#cut(queue, run, bytesMin) })
     return Math.max(found?.offset ?? 0, from)
-  }
-
-  #ask(queue: ConsumeQueue, searches: Searches): void {
-    if (this.#store.clock.monoMs() >= (this.#pausedUntilMs.get(queue) ?? 0))
-      this.#waiting.set(queue, { ...this.#waiting.get(queue), ...searches })
-  }
-
-  /** Searches the queues that had no exact result. Never rejects. */
-  async search(): Promise<void> {
-    if (this.#isSearching || this.#waiting.size === 0) return
-    const waiting = [...this.#waiting]
-    const errors: unknown[] = []
-    this.#isSearching = true
-    await sideBySide(waiting, SEARCHES, async ([queue, searches]) => {
-      // a missing object must not keep the other queues from their turn
-      for (const search of this.#store.isOpen ? Object.values(searches) : [])
-        await search().catch((error) => errors.push(error))
-      this.#pausedUntilMs.set(queue, this.#store.clock.monoMs() + PAUSE_MS)
-      this.#waiting.delete(queue)
-    })
-    this.#isSearching = false
-    if (errors.length > 0) this.#listener.onError(errors[0])
-    if (errors.length < waiting.length) this.#listener.onFound()
   }
 
   async #cut(queue: ConsumeQueue, run: Run, bytesMin: number): Promise<void> {

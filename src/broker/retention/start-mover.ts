@@ -13,11 +13,13 @@ import type { BrokerFeature, ReplicaKind, Takeover } from '../lifecycle/broker-f
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { CarriedRecords } from './carried-records.ts'
+import { RecordTimeStarts } from './record-time-starts.ts'
 import { beforeGap, RemoteStarts } from './remote-starts.ts'
 import { usedQueuesOf } from './retained-queues.ts'
 import { keptMsOf } from './retention-rule.ts'
 import { settleQueues } from './settle-queues.ts'
-import type { TopicPolicies } from './topic-policies.ts'
+import { StartSearches } from './start-searches.ts'
+import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 import type { TopicSizes } from './topic-sizes.ts'
 
 const INTERVAL_MS = 30_000
@@ -46,7 +48,9 @@ export class StartMover implements BrokerFeature {
   readonly #steps: StepRunner
   /** Store time of the first record of each queue, when it was last looked up. */
   readonly #firstMs = new WeakMap<ConsumeQueue, number>()
+  readonly #searches: StartSearches
   readonly #remote: RemoteStarts
+  readonly #byRecordTime: RecordTimeStarts
   #timer: Timer | undefined
   #isActive = false
   #lastPass: Promise<void> = Promise.resolve()
@@ -57,10 +61,12 @@ export class StartMover implements BrokerFeature {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#remote = new RemoteStarts(parts.store, {
+    this.#searches = new StartSearches(parts.store, {
       onFound: () => void this.moveNow(),
       onError: (error) => this.#failed(error),
     })
+    this.#remote = new RemoteStarts(parts.store, this.#searches)
+    this.#byRecordTime = new RecordTimeStarts(parts, this.#searches)
     this.#steps = parts.scope.runner()
   }
 
@@ -94,7 +100,9 @@ export class StartMover implements BrokerFeature {
     this.#isPassWaiting = true
     this.#lastPass = this.#lastPass.then(() => {
       this.#isPassWaiting = false
-      return this.#moveAll().catch((error) => this.#failed(error))
+      return this.#moveAll()
+        .catch((error) => this.#failed(error))
+        .finally(() => void this.#searches.search())
     })
     return this.#lastPass
   }
@@ -142,7 +150,7 @@ export class StartMover implements BrokerFeature {
       if (this.#parts.scope.isClosed) return
       await this.#move(topic, slices, overdue.has(topic)).catch((error) => this.#failed(error))
     }
-    if (this.#parts.store.tier) await this.#moveInVolumes(slices).finally(() => void this.#remote.search())
+    if (this.#parts.store.tier) await this.#moveInVolumes(slices)
   }
 
   /** Topics without a setting lose their log files once a day. A volume expires as a whole, and can span weeks. */
@@ -174,7 +182,7 @@ export class StartMover implements BrokerFeature {
     const retentionMs = keptMsOf(policy, ownsExpiry || isOverdue ? store.keptMs : Number.POSITIVE_INFINITY)
     const starts = new Map<number, number>()
     for (const queue of usedQueuesOf(this.#parts, name)) {
-      const byTime = await this.#startOf(queue, retentionMs)
+      const byTime = await this.#startOf(queue, policy, retentionMs)
       const bySize = Number.isFinite(retentionBytes)
         ? await sizes.startKeeping(queue, retentionBytes, this.#remote)
         : 0
@@ -186,11 +194,12 @@ export class StartMover implements BrokerFeature {
     if (!topic?.isDeleted && policies.of(name) === policy) retained.starts.raise(name, starts)
   }
 
-  async #startOf(queue: ConsumeQueue, retentionMs: number): Promise<number> {
+  async #startOf(queue: ConsumeQueue, policy: TopicPolicy, retentionMs: number): Promise<number> {
     const { retained, store, views } = this.#parts
     const { start } = views.of(queue, 'topic')
     if (start === queue.maxOffset || retentionMs >= store.time.nowMs()) return start
     const limitMs = store.expiryTime(retentionMs)
+    if (policy.countsFromRecords) return Math.max(start, this.#byRecordTime.of(queue, policy, limitMs))
     if ((this.#firstMs.get(queue) ?? 0) >= limitMs) return start
     const { localStart } = queue
     const first = await retained.firstSince(queue, limitMs)

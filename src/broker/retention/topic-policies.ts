@@ -1,8 +1,10 @@
 import { readInteger, readText } from '../../protocol/json/json-fields.ts'
 import { LOCAL_MARK } from '../../protocol/model/remote-storage.ts'
+import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import type { LocalLimit } from '../../store/retention/keeper.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
+import { isByRecordTime } from './record-time-setting.ts'
 import {
   ADOPTABLE,
   ADOPTION_LEVEL,
@@ -27,6 +29,8 @@ export interface TopicPolicy extends RetentionRule {
   readonly adopted: readonly string[]
   /** How much of its history in a bucket also stays on the disk. Undefined: the broker decides. */
   readonly localLimit: LocalLimit | undefined
+  /** Whether `retentionMs` counts from the records' own times. */
+  readonly countsFromRecords: boolean
   /** Whether no record of it may reach a bucket. */
   readonly isLocal: boolean
   /** How long a compacted topic keeps a key whose last value is null. */
@@ -93,6 +97,7 @@ function policyOf(
     adopted,
     ...retentionRuleOf(configs, adopted),
     localLimit: localLimitOf(configs),
+    countsFromRecords: isByRecordTime(configs) && configs.has(RETENTION_MS),
     isLocal: configs.has(LOCAL_MARK),
     tombstoneMs: numberOf('delete.retention.ms') ?? DAY_MS,
     compactionLagMs: numberOf('min.compaction.lag.ms') ?? 0,
@@ -214,7 +219,7 @@ export class TopicPolicies {
     // an adoption outlives its setting, as the start offsets do
     const adopted = [...new Set([...before.adopted, ...given.filter((name) => configs.has(name))])]
     let next = policyOf(configs, before.timeSwitches, adopted)
-    if (next.isLocal) this.useRules()
+    if (next.isLocal || isByRecordTime(configs)) this.useRules()
     if (next.hasAppendTime !== before.hasAppendTime)
       next = policyOf(configs, this.switchTimeType(topic), adopted)
     if (configs.size + next.timeSwitches.size + adopted.length === 0) this.delete(topic)

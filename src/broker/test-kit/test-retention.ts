@@ -31,7 +31,7 @@ export function queueOf({ store }: Broker, topic: string, queueId = 0): ConsumeQ
 export function putRecord(
   broker: Broker,
   queue: ConsumeQueue,
-  { key, value }: Omit<TestRecord, 'offset'>,
+  { key, timeMs, value }: Omit<TestRecord, 'offset'> & { readonly timeMs?: number },
   mark?: string,
 ): TestRecord {
   const pairs = [
@@ -42,7 +42,7 @@ export function putRecord(
   const draft = new MessageDraft()
   draft.queue = queue
   draft.topic = Buffer.from(queue.topic)
-  draft.bornTimestampMs = broker.host.clock.nowMs()
+  draft.bornTimestampMs = timeMs ?? broker.host.clock.nowMs()
   draft.bornHost = broker.sender.storeHost
   draft.storeHost = broker.sender.storeHost
   draft.body = Buffer.from(value ?? '')

@@ -81,7 +81,7 @@ export class AutoCreation {
     const name = config.topicName
     const entry = draft.get(TOPICS, name)
     if (!entry && typeof use === 'object')
-      this.#changes.lay(draft, undefined, { config, configs: new Map() }, use)
+      this.#changes.lay(draft, undefined, { config, configs: use.configs ?? new Map() }, use)
     else if (!entry) setTopic(draft, name, this.#newEntry(draft, config, use))
     else if (this.#mayGrow(name, use))
       setTopic(draft, name, this.#changes.grown(draft, entry, topicAt(group, name, entry), [group]))

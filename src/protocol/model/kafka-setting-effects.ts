@@ -63,6 +63,7 @@ export const KAFKA_EFFECTS: ReadonlyMap<string, Effect> = new Map(
     'segment.jitter.ms': SHARED_LOG,
     'segment.ms': ENFORCED,
     'ternmq.key.index': ENFORCED,
+    'ternmq.retention.by.record.time': ENFORCED,
     'ternmq.whole.batches': ENFORCED,
     'unclean.leader.election.enable': none('only an operator promotes a replica that may lack records'),
   } satisfies Record<KafkaSettingName, Effect>),

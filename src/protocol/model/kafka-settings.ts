@@ -3,6 +3,7 @@
 
 import { MqError } from '../../base/errors.ts'
 import { REMOTE_STORAGE } from './remote-storage.ts'
+import { BY_RECORD_TIME } from './reserve-time.ts'
 
 /** Kafka's numbers for the types of values. */
 export const ConfigType = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7 } as const
@@ -105,8 +106,9 @@ const RULES = {
   'segment.index.bytes': int('10485760', 4),
   'segment.jitter.ms': long('0'),
   'segment.ms': long('604800000', 1),
-  // Kafka does not have these two
+  // Kafka does not have these three
   'ternmq.key.index': flag('true', 'false'),
+  [BY_RECORD_TIME]: flag('false', 'true'),
   'ternmq.whole.batches': flag('false', 'true'),
   'unclean.leader.election.enable': flag('false', 'true'),
 } satisfies Record<string, Rule>

@@ -8,4 +8,6 @@ export interface Layout {
   readonly assigned?: readonly string[] | undefined
   /** See `Pin`. */
   readonly hasWholeBatches: boolean
+  /** The settings of a topic that is created by its first use. Default: none. */
+  readonly configs?: ReadonlyMap<string, string>
 }

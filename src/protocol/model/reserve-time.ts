@@ -6,6 +6,9 @@ export const RESERVE_TIME = 'reserve.time'
 /** The setting that stores this time for all protocols. */
 export const RETENTION_MS = 'retention.ms'
 
+/** The setting that lets it count from the times of Kafka's records, and not from when they were stored. */
+export const BY_RECORD_TIME = 'ternmq.retention.by.record.time'
+
 const HOUR_MS = 3_600_000
 
 /** The attribute has no value for an unlimited time, so this one and all higher ones stand for it. */

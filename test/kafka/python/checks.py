@@ -134,6 +134,18 @@ def offsets_by_time(clients):
 
 
 @check
+def retention_by_record_time(clients):
+    """Kafka deletes whole segments, so each record fills one."""
+    day_ms = 86_400_000
+    now_ms = int(time.time() * 1000)
+    topic = clients.topic(1, config={'retention.ms': str(7 * day_ms), 'segment.bytes': str(2**20)})
+    producer, consumer = clients.producer(), clients.consumer()
+    for days in [10, 8, 6, 9, 0]:
+        send(producer, topic, [{'value': b'v' * 600_000, 'timestamp': now_ms - days * day_ms}])
+    eventually((2, 5), lambda: consumer.get_watermark_offsets(TopicPartition(topic, 0), SECONDS_MAX))
+
+
+@check
 def long_polling(clients):
     topic = clients.topic()
     producer = clients.producer()

@@ -62,6 +62,8 @@ function nodeSettings({ plain, tls, sasl, saslTls }, controller, dir) {
     'share.coordinator.state.topic.replication.factor': 1,
     'share.coordinator.state.topic.min.isr': 1,
     'group.initial.rebalance.delay.ms': 0,
+    'log.retention.check.interval.ms': 1000,
+    'log.initial.task.delay.ms': 0,
     'log.cleaner.dedupe.buffer.size': 8 * 1024 * 1024,
     'quota.window.num': 2,
   }

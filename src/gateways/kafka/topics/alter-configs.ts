@@ -2,6 +2,7 @@ import { checkCompactable } from '../../../broker/admin/compactable.ts'
 import { topicChange } from '../../../broker/admin/definitions.ts'
 import { shownSettings, withLocalMark } from '../../../broker/tier/local-topics.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
+import { BY_RECORD_TIME } from '../../../protocol/model/reserve-time.ts'
 import { type AuditItem, configText, groupSubject, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
@@ -101,9 +102,11 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
       permissions: 'perItem',
       audit: alteredItems,
       handle: (request, call) =>
-        alter(parts, request, call, (configs) =>
-          checkedConfigs(configs.filter(({ value }) => value !== null)),
-        ),
+        alter(parts, request, call, (configs, before) => {
+          // clients see it as read-only, so they do not repeat it
+          const kept = [...before].filter(([name]) => name === BY_RECORD_TIME)
+          return new Map([...kept, ...checkedConfigs(configs.filter(({ value }) => value !== null))])
+        }),
       refuse,
     }),
     defineHandler({

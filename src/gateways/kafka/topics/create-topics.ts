@@ -1,5 +1,6 @@
 import { highestOf } from '../../../base/lists.ts'
 import { topicChange } from '../../../broker/admin/definitions.ts'
+import { firstSettingsOf } from '../../../broker/retention/record-time-setting.ts'
 import { withLocalMark } from '../../../broker/tier/local-topics.ts'
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../protocol/model/topic-config.ts'
 import { configText, topicSubject } from '../audit/audit-items.ts'
@@ -237,7 +238,8 @@ async function create(
   const assigned = assignedGroups(parts, assignments, partitionCount)
   const replicationFactor = copiesOf(parts, assigned ?? groups)
   const none = new Map<string, string>()
-  const own = withLocalMark(broker.store, checkedConfigs(wanted.configs), { before: none, seen: none })
+  const given = firstSettingsOf(broker.store.features, checkedConfigs(wanted.configs))
+  const own = withLocalMark(broker.store, given, { before: none, seen: none })
   checkFulfilled(parts, own)
   const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(parts, own) }
   if (!put) return created

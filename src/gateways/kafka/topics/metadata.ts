@@ -2,6 +2,7 @@ import type { Action } from '../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { TopicPending } from '../../../broker/metadata/topic-pending.ts'
+import { firstSettingsOf } from '../../../broker/retention/record-time-setting.ts'
 import { pinOf } from '../../../protocol/catalogue/pins.ts'
 import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import { isRetryTopic } from '../../../protocol/model/names.ts'
@@ -304,11 +305,14 @@ class TopicLists {
     }
     try {
       topics.checkName(stored)
+      const configs = firstSettingsOf(broker.store.features)
       topics.createWith(stored, {
+        configs,
         count: settings.kafkaNumPartitions,
         groups: groupsWithPort(this.#parts),
         hasWholeBatches: state.topicForms.defaultOf(undefined, settings),
       })
+      if (configs.size > 0) broker.policies.set(stored, configs)
       state.topicCreated(stored, settings)
       return this.#named(name, caller)
     } catch (error) {

@@ -1,4 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
+import { checkRecordTime, isByRecordTime } from '../../../broker/retention/record-time-setting.ts'
 import { KAFKA_EFFECTS, kafkaNoteOf } from '../../../protocol/model/kafka-setting-effects.ts'
 import {
   checkedKafkaSetting,
@@ -7,6 +8,7 @@ import {
   kafkaRuleOf,
 } from '../../../protocol/model/kafka-settings.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../../../protocol/model/remote-storage.ts'
+import { BY_RECORD_TIME } from '../../../protocol/model/reserve-time.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
@@ -63,6 +65,9 @@ export function configOf(
     value?.toLowerCase() !== 'true'
   )
     return { name, value: 'true', type, source: ConfigSource.DEFAULT }
+  // new topics have it unasked, and tools such as Terraform would try to remove a setting of the topic
+  if (name === BY_RECORD_TIME && isByRecordTime(own))
+    return { name, value: 'true', type, source: ConfigSource.DEFAULT }
   if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
   // the broker's time does not limit a topic that is compacted, or is never cleaned
   if (name === 'retention.ms' && /compact|^$/.test(own.get('cleanup.policy') ?? 'delete'))
@@ -86,6 +91,7 @@ export function checkFulfilled(
   next: ReadonlyMap<string, string>,
   before?: ReadonlyMap<string, string>,
 ): void {
+  asInvalidConfig(() => checkRecordTime(broker.store.features, before, next))
   if (!broker.store.isTiered) asInvalidConfig(() => checkWithoutBucket(next))
   const bytesMax = sizeCeilingOf(broker)
   const value = next.get('max.message.bytes')
@@ -129,6 +135,7 @@ export function allConfigsOf(
   const { settings, state } = parts
   const added = new Map([
     ['ternmq.key.index', settings.kafkaKeyIndex],
+    [BY_RECORD_TIME, false],
     ['ternmq.whole.batches', state.topicForms.defaultOf(topic, settings)],
   ])
   return Array.from(KAFKA_SETTINGS.keys(), (name) => {

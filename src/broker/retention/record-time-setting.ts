@@ -1,0 +1,21 @@
+import { TOPIC_RULES } from '../../base/release.ts'
+import { BY_RECORD_TIME } from '../../protocol/model/reserve-time.ts'
+import type { FeatureLevel } from '../../store/feature-level.ts'
+
+type Settings = ReadonlyMap<string, string>
+
+export function isByRecordTime(configs: Settings): boolean {
+  return configs.get(BY_RECORD_TIME)?.toLowerCase() === 'true'
+}
+
+/** The settings of a topic that a Kafka client creates with these. */
+export function firstSettingsOf(features: FeatureLevel, given: Settings = new Map()): Settings {
+  return features.allows(TOPIC_RULES) ? new Map([[BY_RECORD_TIME, 'true'], ...given]) : given
+}
+
+/** @throws MqError if an older replica would keep the topic's records by another rule */
+export function checkRecordTime(features: FeatureLevel, before: Settings | undefined, next: Settings): void {
+  const isNew = isByRecordTime(next) && !(before && isByRecordTime(before))
+  // below its level, this only throws
+  if (isNew && !features.allows(TOPIC_RULES)) features.use(TOPIC_RULES)
+}
