@@ -109,6 +109,23 @@ describe('Kafka clients of remote records', () => {
     assert.deepEqual(await offsets(8), [3, ErrorCode.UNSUPPORTED_VERSION])
   })
 
+  it('list the first offset that waits for its upload, unless the topic is local', async (t) => {
+    const tier = newTier()
+    await tier.send(topic, 3)
+    const kafka = await TestKafka.open(t, { test: tier.test })
+    const pending = async (version = 11) => {
+      const partitions = [{ timestamp: Wanted.EARLIEST_PENDING_UPLOAD }]
+      const { topics } = await kafka.ask(ListOffsets, { topics: [{ topic, partitions }] }, version)
+      return topics[0]?.partitions.map(({ errorCode, offset }) => errorCode || offset)
+    }
+    assert.deepEqual([await pending(), await pending(10)], [[0], [ErrorCode.UNSUPPORTED_VERSION]])
+    await tier.offload()
+    assert.deepEqual(await pending(), [3])
+    const configs = [{ name: 'remote.storage.enable', value: 'false' }]
+    await kafka.ask(IncrementalAlterConfigs, { resources: [{ type: 2, name: topic, configs }] })
+    assert.deepEqual(await pending(), [-1])
+  })
+
   it('may turn compaction on only without history in the bucket, as may other admins', async (t) => {
     const tier = newTier()
     await tier.send(topic, 3)

@@ -179,6 +179,8 @@ const checks = {
     }))
     await (await scenario.topics.producer()).send({ topic: 'timed', messages })
     assert.deepEqual(await offsets('--topic timed'), ['timed:0:3', 'timed:1:0'])
+    // without a bucket, the offset is -1, which the tool leaves out
+    assert.deepEqual((await offsets('--topic timed --time earliest-pending-upload')).filter(Boolean), [])
     assert.deepEqual(await offsets(`--topic timed --time ${now - 2500}`), ['timed:0:1'])
   },
 

@@ -8,10 +8,12 @@ export const Wanted = {
   MAX_TIMESTAMP: -3,
   EARLIEST_LOCAL: -4,
   LATEST_TIERED: -5,
+  EARLIEST_PENDING_UPLOAD: -6,
 } as const
 
 /** The lowest value of `Wanted` that a request may have. */
 export function wantedMinOf(version: number): number {
+  if (version >= 11) return Wanted.EARLIEST_PENDING_UPLOAD
   if (version >= 9) return Wanted.LATEST_TIERED
   return version === 8 ? Wanted.EARLIEST_LOCAL : Wanted.MAX_TIMESTAMP
 }
@@ -34,12 +36,13 @@ export const ListOffsets = defineApi({
   key: 2,
   name: 'ListOffsets',
   versionMin: 1,
-  versionMax: 9,
+  versionMax: 11,
   flexibleSince: 6,
   request: struct({
     replicaId: withDefault(int32, -1),
     isolationLevel: since(2, int8),
     topics: array(struct({ topic: string, partitions: array(wantedPartition) })),
+    timeoutMs: since(10, int32),
   }),
   response: struct({
     throttleTimeMs: since(2, int32),

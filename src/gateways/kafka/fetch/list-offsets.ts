@@ -117,7 +117,10 @@ export class OffsetLister {
   }
 
   #tierOffset({ queue, start }: QueueView, wanted: number): number {
-    const { sealed } = this.#parts.broker.store
+    const { policies, store } = this.#parts.broker
+    const [{ sealed }, { isCompacted, isLocal }] = [store, policies.of(queue.topic)]
+    if (wanted === Wanted.EARLIEST_PENDING_UPLOAD)
+      return store.isTiered && !isCompacted && !isLocal ? Math.max(start, sealed.tieredEnd(queue)) : -1
     return wanted === Wanted.LATEST_TIERED
       ? sealed.tieredEnd(queue) - 1
       : Math.max(start, sealed.remoteEnd(queue))
