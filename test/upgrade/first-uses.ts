@@ -39,6 +39,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'temporary-names': 11,
   'undecided-runs': 12,
   'queue-rules': 12,
+  'topic-rules': 12,
 }
 
 /** Features whose first use is in `rollbacks.ts` and `owners.ts`. */
@@ -139,6 +140,8 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     await api.expect(201, 'guest PUT policies/%2F/p', { pattern: '', definition: { 'message-ttl': 1 } })
     await broker.restart({ settings: { amqpManagementPort: undefined } })
   },
+  'topic-rules': (broker) =>
+    new TestCli(broker).json('topic', 'create', TOPIC, '--config', 'remote.storage.enable=false'),
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
     new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),

@@ -1,8 +1,10 @@
 // `npm run test:upgrade`: this build beside the real releases. See README.md.
+
 import { after, describe, it } from 'node:test'
 import { parseArgs } from 'node:util'
 import { expectExit, print } from '../harness/report.ts'
 import { adoptionScenarios } from './adoption.ts'
+import { localTopicScenarios } from './local-topics.ts'
 import { ownerScenarios } from './owners.ts'
 import { queueRuleScenarios } from './queue-rules.ts'
 import { install, RELEASES } from './releases.ts'
@@ -19,6 +21,7 @@ const PARTS = {
   owners: ownerScenarios,
   adoption: adoptionScenarios,
   'queue-rules': queueRuleScenarios,
+  'local-topics': localTopicScenarios,
 }
 
 const NAMES = [...Object.keys(PARTS), ...RELEASES.map(({ version }) => version)]
