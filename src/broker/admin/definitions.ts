@@ -47,6 +47,8 @@ export class Definitions {
   pinningClients = 'clients'
   /** The groups that are one cluster to them. */
   pinningGroups: () => readonly string[] = () => []
+  /** Asks the others of these groups before a topic becomes compacted. It rejects as `checkCompactable` throws. */
+  checkOtherHistory: (topic: string) => Promise<void> = async () => undefined
   readonly #broker: Broker
   #shared: SharedDefinitions | undefined
 

@@ -95,8 +95,8 @@ export class LogEpochs {
     return this.list.at(-1)?.number ?? NO_EPOCH
   }
 
-  begin(start: number, cause: LogEpoch['cause'], unsyncedBoot = ''): void {
-    const number = Math.max(this.last + 1, this.#byClock, NUMBER_MIN)
+  begin(start: number, cause: LogEpoch['cause'], unsyncedBoot = '', numberMin = 0): void {
+    const number = Math.max(this.last + 1, this.byClock, NUMBER_MIN, numberMin)
     // the table can be ahead of the log
     const before = this.list.map((each) => ({ ...each, start: Math.min(each.start, start) }))
     this.table.set(
@@ -107,8 +107,8 @@ export class LogEpochs {
 
   /** Begins an epoch above one of a rival or lost master. Only the clock raises numbers, so no client can use them up. */
   outbid(number: number, logEnd: number): void {
-    if (this.list.at(-1)?.cause === 'conflict' && this.#byClock < this.last + CONFLICT_PAUSE_SECONDS) return
-    if (number > this.last && number < this.#byClock)
+    if (this.list.at(-1)?.cause === 'conflict' && this.byClock < this.last + CONFLICT_PAUSE_SECONDS) return
+    if (number > this.last && number < this.byClock)
       this.begin(logEnd, 'conflict', this.list.at(-1)?.unsyncedBoot)
   }
 
@@ -160,7 +160,8 @@ export class LogEpochs {
       if (typeof entry === 'number' && entry < before) this.table.delete(key)
   }
 
-  get #byClock(): number {
+  /** The number that the clock gives to an epoch that begins now. */
+  get byClock(): number {
     const seconds = Math.floor((this.#clock.nowMs() - ZERO_MS) / 1000)
     return seconds > BY_CLOCK_MAX ? 0 : seconds
   }

@@ -54,6 +54,8 @@ export class LogTakeover implements BrokerFeature {
   #taken: Taken = { isIncomplete: false }
   /** The epoch before one that a Raft group has not committed yet. */
   #committedEpoch: number | undefined
+  /** The last epoch that has waited for its commit. */
+  #lastBegun: number | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -77,6 +79,12 @@ export class LogTakeover implements BrokerFeature {
   /** Called with an epoch that a client or another broker knows. */
   sawEpoch(number: number): void {
     if (this.#start !== undefined) this.epochs.outbid(number, this.#parts.store.log.writtenEnd)
+  }
+
+  /** Begins an epoch with at least this number, unless the present one has it. */
+  raiseEpoch(numberMin: number): void {
+    if (this.#start !== undefined && this.epochs.last < numberMin)
+      this.#continueEpochs(this.#parts.store.log.writtenEnd, numberMin)
   }
 
   follow(kind: ReplicaKind): void {
@@ -155,15 +163,17 @@ export class LogTakeover implements BrokerFeature {
   }
 
   /** Each start begins an epoch, because it cannot see that a disk has gone back to a snapshot. */
-  #continueEpochs(logEnd: number): void {
+  #continueEpochs(logEnd: number, numberMin = 0): void {
     const { last, list } = this.epochs
     if (list.length === 0 && !this.#wantsEpochs) return
-    this.epochs.begin(logEnd, 'start', this.#unsyncedBoot)
+    this.epochs.begin(logEnd, 'start', this.#unsyncedBoot, numberMin)
     const committed = list.length > 0 ? this.#parts.replication()?.committed?.() : undefined
     if (!committed) return
-    this.#committedEpoch = last
+    const begun = this.epochs.last
+    this.#committedEpoch ??= last
+    this.#lastBegun = begun
     void committed.then(() => {
-      this.#committedEpoch = undefined
+      this.#committedEpoch = this.#lastBegun === begun ? undefined : begun
     })
   }
 

@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import { turnsCompacted } from '../../broker/admin/compactable.ts'
 import type { ChangedGroups, NextTopic, TopicEdit } from '../../broker/admin/shared-definitions.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Draft } from '../../broker/catalogue/section.ts'
@@ -52,6 +53,14 @@ export class TopicChanges {
     scope: ChangeScope | undefined,
     untilMs?: number,
   ): Promise<ChangedGroups> {
+    const { definitions, host, store } = this.#broker
+    const slices = new WorkSlices(host.clock)
+    for (const { layout, name, next } of store.isTiered ? edits : []) {
+      const present = layout ? undefined : this.#view.stateOf(name)
+      if (present && turnsCompacted(present.configs, next(present).configs))
+        await definitions.checkOtherHistory(name)
+      if (slices.isDue()) await slices.pause()
+    }
     const shares = await changeEach(
       this.#broker,
       edits,

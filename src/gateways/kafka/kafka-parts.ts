@@ -56,6 +56,8 @@ export interface KafkaCluster extends KafkaNodes {
   isElsewhere(topic: string): boolean
   /** Resolves when `isElsewhere` knows these topics, or after a short time. Clients describe or create a topic first. */
   lookUp?(topics: Iterable<string>): Promise<void>
+  /** See `EpochFloors.whenReached`. */
+  whenEpochsReached?(topics: readonly string[]): Promise<void> | undefined
   /**
    * Passes a call to `KafkaGateway.handleForwarded` of the leader.
    * @returns undefined if no leader is known, also after a short wait

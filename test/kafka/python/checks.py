@@ -254,6 +254,30 @@ def admin_topics(clients):
 
 
 @check
+def recreated_topic(clients):
+    """librdkafka ignores a partition whose leader epoch has fallen. With several groups, their epochs can differ."""
+    admin, producer = clients.admin(), clients.producer()
+    for count in (4, 2, 4):
+        topic = clients.topic(count)
+        eventually(count, lambda: len(producer.list_topics(topic, SECONDS_MAX).topics[topic].partitions))
+        for partition in range(count):
+            equal([0], send(producer, topic, [b'x'], partition))
+        result(admin.delete_topics([topic]))
+        eventually(False, lambda: topic in admin.list_topics(timeout=SECONDS_MAX).topics)
+
+
+@check
+def replicas_on_all_brokers(clients):
+    admin = clients.admin()
+    count = len(admin.list_topics(timeout=SECONDS_MAX).brokers)
+    refused('INVALID_REPLICATION_FACTOR', lambda: result(admin.create_topics([NewTopic(clients.name, 1, count + 1)])))
+    result(admin.create_topics([NewTopic(clients.name, 1, count)]))
+    equal([0], send(clients.producer(), clients.name, [b'x']))
+    replicas = admin.list_topics(clients.name, SECONDS_MAX).topics[clients.name].partitions[0].replicas
+    equal(int(os.environ['KAFKA_REPLICAS']), len(replicas))
+
+
+@check
 def short_topic_names(clients):
     """librdkafka reserves memory for metadata by the size of the response, which short names make small."""
     admin = clients.admin()

@@ -12,9 +12,11 @@ import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
 import type { GroupView, KafkaCluster } from '../kafka-parts.ts'
 import { isAnnounced, topicOf } from '../kafka-topic.ts'
 import { kafkaState } from '../state/kafka-state.ts'
+import { EpochFloors } from './epoch-floors.ts'
 import { GroupViews, VIEW } from './group-views.ts'
 import type { NodeHistory } from './node-history.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
+import { shareHistory } from './shared-history.ts'
 import { SpreadTopics } from './spread-topics.ts'
 
 /** A response reads the nodes for each of its topics. */
@@ -46,6 +48,7 @@ export class BrokerCluster implements KafkaCluster {
   readonly #topics: SpreadTopics
   readonly #cluster: Cluster
   readonly #views: GroupViews
+  readonly #floors: EpochFloors | undefined
   #askedMs = Number.NEGATIVE_INFINITY
   #list: (GroupView & NodeList) | undefined
   #listedMs = Number.NEGATIVE_INFINITY
@@ -79,8 +82,10 @@ export class BrokerCluster implements KafkaCluster {
       broker.history.sawEpoch(epoch)
       return this.#source.list()
     })
+    this.#floors = this.isLeader ? new EpochFloors(broker, this) : undefined
+    const stopHistory = this.isLeader ? shareHistory(broker) : undefined
     this.close = () => {
-      for (const stop of [stopView, unwatch, stopNodes]) stop?.()
+      for (const stop of [stopView, unwatch, stopNodes, stopHistory, this.#floors?.close]) stop?.()
     }
     this.#source.tick()
   }
@@ -128,6 +133,10 @@ export class BrokerCluster implements KafkaCluster {
     const { catalogue } = this.#broker
     if (this.#broker.feature(kafkaState).peers.has(group)) return false
     return catalogue.get(GROUPS, group) !== undefined || !catalogue.get(CLOSED_GROUPS, group)
+  }
+
+  whenEpochsReached(topics: readonly string[]): Promise<void> | undefined {
+    return this.#floors?.whenReached(topics)
   }
 
   /** Also waits for the brokers: a client keeps their list for minutes, and needs it to find a promoted slave. */

@@ -1,6 +1,7 @@
 /** The kinds of calls between the groups of a Kafka cluster. They travel in a field of `TERN_CALL_GROUP`. */
 export const CallCode = {
   VIEW: 31_301,
+  CHECK_HISTORY: 31_303,
   PROBE_SOURCE: 31_320,
   TAKE_CARGO: 31_321,
   CHECK_LOSS: 31_322,

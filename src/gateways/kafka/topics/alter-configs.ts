@@ -1,4 +1,4 @@
-import { checkCompactable } from '../../../broker/admin/compactable.ts'
+import { checkCompactable, turnsCompacted } from '../../../broker/admin/compactable.ts'
 import { topicChange } from '../../../broker/admin/definitions.ts'
 import { shownSettings, withLocalMark } from '../../../broker/tier/local-topics.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
@@ -33,6 +33,7 @@ import {
   checkFulfilled,
   configOf,
   ownConfigsOf,
+  throwInvalidConfig,
 } from './topic-configs.ts'
 
 export const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
@@ -161,8 +162,11 @@ async function alter<Config extends Change>(
         seen: named ? before : shownSettings(store, before),
       })
     }
-    if (validateOnly) checked(ownConfigsOf(parts, topic))
-    else await put(topicChange(topic.name, (present) => ({ configs: checked(present.configs), named })))
+    const own = ownConfigsOf(parts, topic)
+    if (turnsCompacted(own, checked(own)) && store.isTiered)
+      await parts.broker.definitions.checkOtherHistory(topic.name).catch(throwInvalidConfig)
+    if (!validateOnly)
+      await put(topicChange(topic.name, (present) => ({ configs: checked(present.configs), named })))
   }
   const errors = await resultsOf(parts, resources, alterOne, { keyOf: ({ name }) => name })
   return { resources: resources.map(({ name, type }, index) => ({ name, type, ...errors[index] })) }

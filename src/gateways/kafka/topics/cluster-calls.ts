@@ -104,6 +104,11 @@ export function leaderIdOf({ leaderId, nodes }: KafkaCluster | GroupView): numbe
   return nodes.some(({ id }) => id === leaderId) ? leaderId : -1
 }
 
+/** Each leader handles admin calls. All brokers name the same: that of the first group which has one. */
+export function controllerIdOf({ cluster, state }: GatewayParts): number {
+  return state.peers.groups.map((group) => leaderIdOf(cluster.viewOf(group))).find((id) => id >= 0) ?? -1
+}
+
 /**
  * Each broker has each partition. As in Kafka, one that is down remains a replica. The leader is first, because tools
  * take the first for the preferred leader.
@@ -176,7 +181,7 @@ export function describeClusterHandler(parts: GatewayParts): AnyHandler {
       return endpointType === BROKER_ENDPOINTS
         ? {
             clusterId: requireClusterId(parts),
-            controllerId: leaderIdOf(cluster),
+            controllerId: controllerIdOf(parts),
             brokers: cluster.nodes.map((node) => nodeFor(call, node)),
             ...(includeOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
           }

@@ -5,6 +5,7 @@ import { withLocalMark } from '../../../broker/tier/local-topics.ts'
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../protocol/model/topic-config.ts'
 import { configText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
+import { groupsWithPort } from '../cluster/entry.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -233,7 +234,8 @@ async function create(
   broker.topics.checkName(stored)
   checkChangeable(parts, stored)
   const partitionCount = wantedPartitionCount(parts, wanted)
-  const groups = groupsFor(parts, wanted)
+  const factor = wanted.assignments[0]?.brokerIds.length ?? wanted.replicationFactor
+  const groups = groupsFor(parts, factor)
   const assignments = wanted.assignments.toSorted((one, other) => one.partition - other.partition)
   const assigned = assignedGroups(parts, assignments, partitionCount)
   const replicationFactor = copiesOf(parts, assigned ?? groups)
@@ -241,7 +243,11 @@ async function create(
   const given = firstSettingsOf(broker.store.features, checkedConfigs(wanted.configs))
   const own = withLocalMark(broker.store, given, { before: none, seen: none })
   checkFulfilled(parts, own)
-  const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(parts, own) }
+  const errorMessage =
+    replicationFactor < factor
+      ? `topic ${name} has the replication factor ${replicationFactor} instead of ${factor}: a partition is copied only within its broker group`
+      : null
+  const created = { name, partitionCount, replicationFactor, errorMessage, configs: allConfigsOf(parts, own) }
   if (!put) return created
   const config = topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount })
   const hasWholeBatches = state.topicForms.isWholeAtFirst(own, settings)
@@ -254,6 +260,8 @@ async function create(
     layout: { count: partitionCount, groups, assigned, hasWholeBatches },
   })
   state.topicCreated(stored, settings)
+  if (errorMessage)
+    parts.log.warn({ reason: errorMessage }, 'a Kafka client has asked for more copies than a topic gets')
   return { ...created, topicId: topicIdOf(parts, requireTopic(parts, name)) }
 }
 
@@ -285,14 +293,15 @@ function checkPartitionCount(count: number): void {
     )
 }
 
-/** Each broker of a group has all its partitions. So a topic can get more copies than it asks for, but never fewer. */
-function groupsFor(parts: GatewayParts, { assignments, replicationFactor }: Wanted): readonly string[] {
-  const factor = assignments[0]?.brokerIds.length ?? replicationFactor
-  const groups = factor === -1 || factor >= 1 ? groupsWithCopies(parts, factor) : []
-  if (groups.length > 0) return groups
-  const brokerCount = highestOf(parts.state.peers.groups.map((group) => copiesOf(parts, [group])))
+/** Each broker of a group has all its partitions. So a topic gets fewer copies than it asks for only if no group has so many. */
+function groupsFor(parts: GatewayParts, factor: number): readonly string[] {
+  const copies = groupsWithPort(parts).map((group) => copiesOf(parts, [group]))
+  // programs derive the factor from the number of brokers
+  const brokerCount = copies.reduce((sum, count) => sum + count, 0)
+  if (factor === -1 || (factor >= 1 && factor <= brokerCount))
+    return groupsWithCopies(parts, Math.min(factor, highestOf(copies)))
   throw new Refusal(
     ErrorCode.INVALID_REPLICATION_FACTOR,
-    `the replication factor must be -1, or positive and at most the number of brokers (${brokerCount}) of one group; got ${factor}`,
+    `the replication factor must be -1, or positive and at most the number of brokers (${brokerCount}); got ${factor}`,
   )
 }

@@ -38,7 +38,7 @@ import { type KafkaTopic, topicNamesOf, topicOf } from '../kafka-topic.ts'
 import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic, isVisible } from '../partitions.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
-import { leaderIdOf, nodeFor, replicaIdsOf } from './cluster-calls.ts'
+import { controllerIdOf, leaderIdOf, nodeFor, replicaIdsOf } from './cluster-calls.ts'
 import { clusterIdOf } from './cluster-id.ts'
 import { isBeyondReach } from './each-item.ts'
 import { nameIn, type TopicReference } from './topic-reference.ts'
@@ -146,7 +146,7 @@ function responseOf(parts: GatewayParts, topics: Response['topics'], caller: Kaf
   const { cluster } = parts
   const clusterId = clusterIdOf(parts) ?? null
   const brokers = cluster.nodes.map((node) => nodeFor(caller, node))
-  return { brokers, clusterId, controllerId: leaderIdOf(cluster), topics }
+  return { brokers, clusterId, controllerId: controllerIdOf(parts), topics }
 }
 
 /**
@@ -246,6 +246,7 @@ class TopicLists {
       if (slices.isDue(1 + (topic?.count ?? 0))) await slices.pause()
     }
     if (numbering) await broker.scope.sleep(CREATION_MS_MAX, numbering)
+    await cluster.whenEpochsReached?.(stored)
   }
 
   async *#allNamed(
@@ -260,6 +261,7 @@ class TopicLists {
       yield isMissing ? this.#create(name, caller, pending) : entry
     }
     if (pending.size > 0) await this.#parts.broker.scope.sleep(CREATION_MS_MAX, Promise.all(pending.values()))
+    if (pending.size > 0) await this.#parts.cluster.whenEpochsReached?.([...storedTopicsOf(pending.keys())])
     for (const name of pending.keys()) yield this.#named(name, caller)
   }
 

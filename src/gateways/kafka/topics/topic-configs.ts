@@ -38,8 +38,12 @@ export function asInvalidConfig<Result>(check: () => Result): Result {
   try {
     return check()
   } catch (error) {
-    throw error instanceof MqError ? new Refusal(ErrorCode.INVALID_CONFIG, error.message) : error
+    return throwInvalidConfig(error)
   }
+}
+
+export function throwInvalidConfig(error: unknown): never {
+  throw error instanceof MqError ? new Refusal(ErrorCode.INVALID_CONFIG, error.message) : error
 }
 
 /**
