@@ -140,6 +140,20 @@ describe('TLS on the port of plain connections', () => {
     assert.equal(await server.echo(t, clientTls('stranger')), 'closed')
   })
 
+  it('does not take a resumed session without a certificate as verified', async (t) => {
+    const server = await echoServer(t, { clientAuth: 'optional' })
+    const open = (session?: Buffer) => {
+      const socket = connectTls({ host: '127.0.0.1', port: server.port, ca, ...(session && { session }) })
+      t.after(() => socket.destroy())
+      socket.write('word')
+      return socket
+    }
+    const [session] = await once(open().resume(), 'session')
+    const resumed = open(session)
+    await once(resumed, 'data')
+    assert.deepEqual([resumed.isSessionReused(), server.accepted?.isVerified], [true, false])
+  })
+
   it('rejects versions before TLS 1.2', async (t) => {
     const server = await echoServer(t)
     const socket = connectTls({

@@ -74,7 +74,9 @@ export class RealConnection implements Connection {
   }
 
   get isVerified(): boolean {
-    return isSecured(this.#socket) && this.#socket.authorized
+    const socket = this.#socket
+    // for Node.js, a resumed session of TLS 1.3 is authorized also without a certificate
+    return isSecured(socket) && socket.authorized && socket.getPeerCertificate()?.raw !== undefined
   }
 
   get tls(): TlsFacts | undefined {
