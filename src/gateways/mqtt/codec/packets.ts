@@ -66,7 +66,7 @@ export class PacketSplitter extends FrameSplitter {
   }
 
   protected override frameBytesAt(source: Buffer, at: number, knownBytes: number): number {
-    if (this.expectsConnect && source[at] !== headerOf(CONNECT))
+    if (this.expectsConnect && (byteAt(source, at) >> 4 !== CONNECT || source[at] === TLS_HANDSHAKE))
       throw violation(source[at] === TLS_HANDSHAKE ? NO_CERTIFICATE : 'the first packet is not CONNECT')
     for (let i = 1, bytes = 1; i <= 4; i++) {
       if (i === knownBytes) return knownBytes + 1

@@ -4,8 +4,8 @@ import { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import { type Reply, writeReply } from '../codec/acks.ts'
 import { type Connect, connack, readConnect, readVersion } from '../codec/connect.ts'
-import { MqttError } from '../codec/mqtt-error.ts'
-import { type Level, PACKET_BYTES_MAX, PacketSplitter } from '../codec/packets.ts'
+import { MqttError, violation } from '../codec/mqtt-error.ts'
+import { CONNECT, headerOf, type Level, PACKET_BYTES_MAX, PacketSplitter } from '../codec/packets.ts'
 import { Device } from './device.ts'
 import { connackProperties, logIn, termsOf } from './handshake.ts'
 import { PacketInput } from './packet-input.ts'
@@ -179,6 +179,8 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
       this.#phase = 'connecting'
       const version = readVersion(reader)
       this.level = version.level
+      if (this.level > 3 && header !== headerOf(CONNECT))
+        throw violation('the first byte of CONNECT has flags')
       const connecting = this.#connect(readConnect(reader, version))
       void this.exclusive(connecting.catch((error) => this.close(refusalOf(error, this.parts.log))))
     }
