@@ -1,5 +1,5 @@
 import type { Principal } from '../../auth/authority.ts'
-import { type DeviceRule, NO_RULES, PATTERNS, rulesIn } from '../../auth/devices/device-rules.ts'
+import { type DeviceRule, NO_RULES, PATTERNS, rulesIn, sectionOf } from '../../auth/devices/device-rules.ts'
 import type { HostAccounts } from '../../auth/host-accounts.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { AccessControl } from '../access-control.ts'
@@ -41,6 +41,18 @@ export class DeviceAccounts {
   get allowsAnonymous(): boolean {
     const { mqttAllowAnonymous } = this.parts.settings
     return mqttAllowAnonymous === 'auto' ? !this.hasUsers : mqttAllowAnonymous === 'true'
+  }
+
+  /** Whether a client is the user that it names, without a proof. */
+  get trustsNames(): boolean {
+    return this.parts.settings.mqttTrustUserNames && !this.hasUsers && this.allowsAnonymous
+  }
+
+  /** Whether a rule depends on the name of a user. */
+  get hasRulesForUsers(): boolean {
+    for (const section of this.parts.broker.devices.rules.names())
+      if (section !== PATTERNS && section !== sectionOf('')) return true
+    return this.patterns.some(({ filter }) => filter.includes('%u'))
   }
 
   get isGuarded(): boolean {

@@ -1,8 +1,13 @@
 import { createHash } from 'node:crypto'
-import { DEVICE_FILES, type DeviceFileKind, readingDeviceFile } from '../../auth/devices/mosquitto-files.ts'
+import {
+  DEVICE_FILES,
+  type DeviceFile,
+  type DeviceFileKind,
+  readingDeviceFile,
+} from '../../auth/devices/mosquitto-files.ts'
 import { readFile } from '../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
-import type { Disk, Host } from '../../base/host.ts'
+import type { Disk, Host, Logger } from '../../base/host.ts'
 import { runToEnd, type StepRunner } from '../../base/steps.ts'
 import type { WrittenFile } from '../../base/written/text.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -12,25 +17,34 @@ const CLEARANCE_POLL_MS = 50
 const SETTING_OF = { passwords: 'mqttPasswordFile', rules: 'mqttAclFile' } as const
 const FLAG_OF = { passwords: '--password-file', rules: '--acl-file' } as const
 
-/** Imports the password and ACL files of the settings whenever a broker of this process begins to lead. */
+type Occasion = Readonly<Record<'isReload' | 'isReplica', boolean>>
+
+/** Imports the password and ACL files of the settings whenever a broker of this process begins to lead, and at SIGHUP. */
 export class DeviceFiles {
   readonly #disk: Disk
   readonly #settings: DeviceSettings
+  readonly #log: Logger
   readonly #kinds: readonly DeviceFileKind[]
+  /** The digests of the files when this process last found them imported, or started. */
+  readonly #known = new Map<DeviceFileKind, string>()
+  #reload: (() => void) | undefined
 
   /** @throws MqError badSetting if a file is missing or invalid */
   constructor({ disk, log }: Pick<Host, 'disk' | 'log'>, settings: DeviceSettings) {
     this.#disk = disk
+    this.#log = log
     this.#settings = settings
     this.#kinds = DEVICE_FILES.filter((kind) => settings[SETTING_OF[kind]] !== '')
     for (const kind of this.#kinds) {
-      const { entries, problems, warnings } = runToEnd(
-        readingDeviceFile(kind, fileOf(this.#disk, this.#settings, kind)),
-      )
-      if (entries.size === 0) log.warn({}, `${SETTING_OF[kind]} is empty, so it allows nothing`)
-      for (const reason of problems) log.error({ reason }, 'a device user is left out')
-      for (const reason of warnings) log.warn({ reason }, `check this line of ${SETTING_OF[kind]}`)
+      const file = fileOf(disk, settings, kind)
+      this.#logRemarks(kind, runToEnd(readingDeviceFile(kind, file)))
+      this.#known.set(kind, digestOf(file))
     }
+  }
+
+  /** Imports the files that have changed. Before the broker has opened, its start does that. */
+  reload(): void {
+    this.#reload?.()
   }
 
   /** @param isCleared whether the broker knows that it is in no catalogue, or has caught up with it */
@@ -38,21 +52,31 @@ export class DeviceFiles {
     if (this.#kinds.length === 0) return
     const isReplica = broker.role.isSlave
     const { catalogue, scope } = broker
-    const importAll = async (): Promise<void> => {
+    const importAll = async (isReload: boolean): Promise<void> => {
       while (!scope.isClosed && !(isCleared() && (catalogue.changes || !catalogue.isJoined)))
         await scope.sleep(CLEARANCE_POLL_MS)
-      await Promise.all(this.#kinds.map((kind) => this.#import(broker, kind, isReplica)))
+      await Promise.all(this.#kinds.map((kind) => this.#import(broker, kind, { isReload, isReplica })))
     }
     const serving = (): void => {
-      broker.devices.startupImport = importAll()
+      broker.devices.startupImport = importAll(false)
+    }
+    this.#reload = () => {
+      if (broker.queues.isServing) broker.devices.startupImport = importAll(true)
+      else this.#log.info({}, 'only a master or leader imports the files of MQTT; send SIGHUP there too')
     }
     broker.queues.listen({ serving })
     if (broker.queues.isServing) serving()
   }
 
-  async #import(broker: Broker, kind: DeviceFileKind, isReplica: boolean): Promise<void> {
+  #logRemarks(kind: DeviceFileKind, { entries, problems, warnings }: DeviceFile): void {
+    if (entries.size === 0) this.#log.warn({}, `${SETTING_OF[kind]} is empty, so it allows nothing`)
+    for (const reason of problems) this.#log.error({ reason }, 'a device user is left out')
+    for (const reason of warnings) this.#log.warn({ reason }, `check this line of ${SETTING_OF[kind]}`)
+  }
+
+  async #import(broker: Broker, kind: DeviceFileKind, occasion: Occasion): Promise<void> {
     try {
-      await broker.devices.run((runner) => this.#importing(broker, runner, kind, isReplica))
+      await broker.devices.run((runner) => this.#importing(broker, runner, kind, occasion))
     } catch (error) {
       if (broker.scope.isClosed) return
       const advice = `the import of ${SETTING_OF[kind]} has failed. Repeat it with ternmq device import`
@@ -65,37 +89,49 @@ export class DeviceFiles {
     { catalogue, devices, host }: Broker,
     runner: StepRunner,
     kind: DeviceFileKind,
-    isReplica: boolean,
+    { isReload, isReplica }: Occasion,
   ): Promise<void> {
     const file = fileOf(this.#disk, this.#settings, kind)
     const stamp = stampOf(this.#disk, file)
     const [digest = '', modifiedMs] = stamp.split(' ')
     const [lastDigest, lastMs, lastGroup, ...former] = devices[kind].fileStamp?.split(' ') ?? []
-    if (digest === lastDigest) return
+    // an edit and a signal are a command, like `device import`. A signal alone may come from logrotate
+    const isEdit = isReload && digest !== this.#known.get(kind)
+    if (digest === lastDigest) {
+      this.#known.set(kind, digest)
+      if (isReload) host.log.info({ file: file.path }, `${SETTING_OF[kind]} is imported already`)
+      return
+    }
     if (catalogue.isJoined && lastDigest === '')
       throw new MqError(
         'badSetting',
         `${file.path} would replace the ${kind} that commands have set for the cluster`,
       )
     // a copy of an old file has a new time. Only the group with the newest file can have undone an edit
-    const isOlder =
-      Number(modifiedMs) < Number(lastMs) || (former.includes(digest) && lastGroup !== catalogue.group)
+    const isFormer = !isEdit && former.includes(digest) && lastGroup !== catalogue.group
+    const isOlder = Number(modifiedMs) < Number(lastMs) || isFormer
     if ((isReplica || catalogue.isJoined) && isOlder)
       throw new MqError(
         'badSetting',
         `${file.path} is older than the file that the group has imported. Update it`,
       )
-    const { entries } = await runner.run(readingDeviceFile(kind, file))
-    const deleted =
-      kind === 'passwords' ? [...entries.keys()].filter((name) => devices[kind].wasDeleted(name)) : []
+    const read = await runner.run(readingDeviceFile(kind, file))
+    const { entries } = read
+    if (isReload) this.#logRemarks(kind, read)
+    if (kind === 'passwords' && !isEdit) this.#leaveOutDeleted(devices.passwords, entries)
+    const counts = await devices[kind].import(entries, { prunes: true, fileStamp: stamp, reach: 'here' })
+    this.#known.set(kind, digest)
+    host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
+  }
+
+  #leaveOutDeleted(users: Broker['devices']['passwords'], entries: DeviceFile['entries']): void {
+    const deleted = [...entries.keys()].filter((name) => users.wasDeleted(name))
     for (const name of deleted) entries.delete(name)
     if (deleted.length > 0)
-      host.log.warn(
+      this.#log.warn(
         { user: deleted[0], count: deleted.length },
         'a start does not add device users that the cluster has deleted. Use ternmq device import for that',
       )
-    const counts = await devices[kind].import(entries, { prunes: true, fileStamp: stamp, reach: 'here' })
-    host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
   }
 }
 
@@ -105,7 +141,7 @@ export function checkEditable(settings: DeviceSettings, kind: DeviceFileKind): v
   if (path === '') return
   throw new MqError(
     'invalidParameter',
-    `the ${kind} of devices come from ${SETTING_OF[kind]}. Edit that file on each member, and run: ternmq device import ${FLAG_OF[kind]} ${path}. To use commands instead, remove the setting and restart: the ${kind} stay`,
+    `the ${kind} of devices come from ${SETTING_OF[kind]}. Edit that file on each member, and send SIGHUP or run: ternmq device import ${FLAG_OF[kind]} ${path}. To use commands instead, remove the setting and restart: the ${kind} stay`,
   )
 }
 
@@ -126,8 +162,12 @@ export function checkImport(
 }
 
 /** The digest of a file, and the time of its last change. */
-function stampOf(disk: Disk, { content, path }: WrittenFile): string {
-  return `${createHash('sha256').update(content).digest('hex')} ${Math.floor(disk.statSync(path)?.modifiedMs ?? 0)}`
+function stampOf(disk: Disk, file: WrittenFile): string {
+  return `${digestOf(file)} ${Math.floor(disk.statSync(file.path)?.modifiedMs ?? 0)}`
+}
+
+function digestOf({ content }: WrittenFile): string {
+  return createHash('sha256').update(content).digest('hex')
 }
 
 function fileOf(disk: Disk, settings: DeviceSettings, kind: DeviceFileKind): WrittenFile {

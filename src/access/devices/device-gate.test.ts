@@ -56,6 +56,26 @@ function originsOf(permit: DevicePermit): string[] {
 }
 
 describe('DeviceGate', () => {
+  it('applies the rules of a name without a password only by choice, and only until there are users', async () => {
+    const [plain, trusting] = [setUp(), setUp({ mqttTrustUserNames: 'true' })]
+    for (const { devices, gate } of [plain, trusting]) {
+      devices.rules.change('anonymous', () => 'read news')
+      assert.equal(gate.nameWarning, undefined)
+      devices.rules.change('all', () => 'readwrite %u/#')
+    }
+    assert.equal(rightsOf(await plain.logIn('lamp'), 'lamp/a', 'news'), '- r')
+    assert.match(plain.gate.nameWarning ?? '', /all clients are anonymous.*mqttTrustUserNames=true/)
+    const lamp = await trusting.logIn('lamp', { password: undefined })
+    assert.equal(rightsOf(lamp, 'lamp/a', 'news'), 'rw -')
+    assert.match(trusting.gate.nameWarning ?? '', /can take the rules of any user/)
+
+    await trusting.add('other')
+    assert.deepEqual([lamp.isValid, trusting.gate.nameWarning], [false, undefined])
+    await assert.rejects(trusting.logIn('lamp'), AccessDenied)
+    const closed = setUp({ mqttTrustUserNames: 'true', mqttAllowAnonymous: 'false' })
+    await assert.rejects(closed.logIn('lamp'), AccessDenied)
+  })
+
   it('shares nothing with open ports while it has users or rules', async () => {
     const { devices, logIn } = setUp()
     const device = await logIn('')

@@ -32,6 +32,15 @@ export class DeviceGate {
     return this.#accounts.isGuarded
   }
 
+  /** What the operator must know about rules for users, while there are no users. */
+  get nameWarning(): string | undefined {
+    const accounts = this.#accounts
+    if (accounts.hasUsers || !accounts.allowsAnonymous || !accounts.hasRulesForUsers) return undefined
+    return accounts.trustsNames
+      ? 'with mqttTrustUserNames, each MQTT client can take the rules of any user. Set mqttPasswordFile to prevent that'
+      : 'MQTT has rules for users, but no users, so all clients are anonymous and these rules allow nothing. Set mqttPasswordFile, or mqttTrustUserNames=true to accept names without passwords as Mosquitto does'
+  }
+
   /**
    * @param isWanted whether the client still waits
    * @throws AccessDenied, which is logged; MqError busy
@@ -43,8 +52,8 @@ export class DeviceGate {
     // without its rules, a session would lose its backlog
     if (settings.mqttAclFile !== '' && !broker.devices.rules.isInForce)
       throw new MqError('busy', 'mqttAclFile is not imported yet')
-    // a name that nothing can prove must not select rules
-    const user = accounts.hasUsers ? claim.certifiedUser || claim.user || '' : ''
+    // a name that nothing can prove must not select rules, unless the operator has chosen that
+    const user = accounts.hasUsers || accounts.trustsNames ? claim.certifiedUser || claim.user || '' : ''
     // the permit comes first, so that it notices a change of the password during the check
     const permit = new DevicePermit(accounts, source, { user, clientId: claim.clientId })
     if ((user === '' || (await this.#proves(user, source, claim, isWanted))) && permit.isValid) return permit
@@ -68,7 +77,7 @@ export class DeviceGate {
       const proof = certifiedUser ? { isCertified: true as const } : { password: password?.toString() ?? '' }
       return (await HostLogin.open({ ...this.#accounts.parts, isWanted }, source, { user, ...proof })).isValid
     }
-    if (certifiedUser) return true
+    if (certifiedUser || this.#accounts.trustsNames) return true
     const hash = this.#accounts.hashOf(user)
     return hash !== undefined && password !== undefined && this.#hashes.matches(hash, password, isWanted)
   }

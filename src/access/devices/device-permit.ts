@@ -34,6 +34,8 @@ export class DevicePermit implements ForeignPermit, DeviceNames {
   readonly #hash: string | undefined
   /** Set for a user of the other protocols. */
   #principal: Principal | undefined
+  /** Whether it has a name, but neither a password nor a certificate can prove that name. */
+  readonly #isUnproven: boolean
   #hasEnded: boolean
   #revision = -1
   /** Undefined if no rules are in force. */
@@ -48,9 +50,9 @@ export class DevicePermit implements ForeignPermit, DeviceNames {
     this.#source = source
     this.#hash = accounts.hashOf(user)
     this.#principal = accounts.brokerUser(user)
-    this.#hasEnded = this.#principal
-      ? this.#principal.refusal(source.ip) !== undefined
-      : user !== '' && this.#hash === undefined && settings.mqttCertificateUser === 'none'
+    this.#isUnproven =
+      user !== '' && !this.#principal && this.#hash === undefined && settings.mqttCertificateUser === 'none'
+    this.#hasEnded = this.#principal?.refusal(source.ip) !== undefined
     // no user has an empty secret, so a device never gets the policies of a user with its name
     const named = user === '' ? undefined : { name: user, secret: '' }
     this.caller = new Caller(access, source, this.#principal ?? named)
@@ -60,6 +62,7 @@ export class DevicePermit implements ForeignPermit, DeviceNames {
   get isValid(): boolean {
     if (this.#revision !== this.#accounts.revision) this.#reload()
     if (this.#principal) this.#renew(this.#principal)
+    if (this.#isUnproven && !this.#accounts.trustsNames) this.#hasEnded = true
     return !this.#hasEnded && (this.user !== '' || this.#accounts.allowsAnonymous)
   }
 

@@ -126,6 +126,10 @@ export class Listeners implements ClientPorts, LeaderWait {
     if (!this.#timer) this.#eachSecond()
   }
 
+  reload(): void {
+    for (const { service } of this.#all) service.reload?.()
+  }
+
   /** Closes the ports of `open`. Their connections stay. */
   async stopListening(): Promise<void> {
     this.#timer?.cancel()

@@ -16,6 +16,8 @@ export interface Service {
   load(): Promise<GatewayFactory>
   /** Called for each broker before it gets a gateway, also if the protocol is off. */
   opened?(broker: Broker, cluster: Cluster): void
+  /** Called at SIGHUP, to read the files of its settings again. */
+  reload?(): void
   /** Wraps each connection that arrives at the port, also one that is then piped to the leader. */
   wrap?(connection: Connection): Connection
   /** Returns the addresses that a Raft member reports to the others. Default: those of `PortState`. */

@@ -7,6 +7,7 @@ import { ConnectionServer } from '../../transport/connection-server.ts'
 import { OptionalWebSocket } from '../../transport/websocket/optional-websocket.ts'
 import type { WebSocketRules } from '../../transport/websocket/upgrade.ts'
 import type { Gateway } from '../contract/gateway.ts'
+import { IgnoredLog } from '../contract/ignored.ts'
 import { PassedClients, type RelayContext } from '../contract/passed-clients.ts'
 import { FieldReader } from './codec/fields.ts'
 import { PublishScan } from './codec/publish.ts'
@@ -53,6 +54,7 @@ export class MqttGateway implements Gateway {
     this.#parts = {
       ...{ broker, budget, counters, gate, settings, turn },
       log: new SparseLog(host.log, host.clock),
+      ignored: new IgnoredLog(host.log),
       random: host.random.fork('mqtt'),
       reader: new FieldReader(),
       scan: new PublishScan(),
@@ -129,9 +131,10 @@ export class MqttGateway implements Gateway {
   }
 
   #checkGuards(): void {
-    const warning = this.#parts.gate.isGuarded && this.#accounts.isOpen ? ONLY_GUARDED : undefined
-    if (warning && !this.warning) this.#parts.broker.host.log.warn({}, warning)
-    this.warning = warning
+    const { broker, gate } = this.#parts
+    const all = [gate.nameWarning, gate.isGuarded && this.#accounts.isOpen ? ONLY_GUARDED : undefined]
+    for (const each of all) if (each && !this.warning?.includes(each)) broker.host.log.warn({}, each)
+    this.warning = all.filter(Boolean).join('. Also, ') || undefined
   }
 
   #checkLogins(): void {

@@ -63,6 +63,10 @@ export class MqttService implements Service {
     this.#files?.watch(broker, () => clearance.isChecked && clearance.isCleared)
   }
 
+  reload(): void {
+    this.#files?.reload()
+  }
+
   async load(): Promise<GatewayFactory> {
     const { MqttGateway } = await import('./gateway-code.ts')
     const { management, settings } = this.#context

@@ -1,3 +1,4 @@
+import { hasDeviceFiles } from '../../access/devices/device-settings.ts'
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
@@ -236,13 +237,16 @@ export class System {
 
   /** Whether `reload` has files to read. */
   get canReload(): boolean {
-    return this.#tls.hasFiles || this.#auth?.plainAcl !== undefined
+    return (
+      this.#tls.hasFiles || this.#auth?.plainAcl !== undefined || hasDeviceFiles(this.#options.config.values)
+    )
   }
 
   /** Reads changed certificates, keys and accounts again. New connections use them. */
   reload(): void {
     this.#tls.reload()
     void this.#auth?.plainAcl?.reload()
+    this.listeners?.reload()
   }
 
   /** Stops everything after all messages and tables are on disk. */

@@ -39,6 +39,12 @@ const CODES: Readonly<Record<PublishResult, number>> = {
   overLimit: REASONS.quotaExceeded,
 }
 
+const EMQX_ADVICE = {
+  '$queue/': 'to share the messages of FILTER, subscribe to $share/GROUP/FILTER',
+  '$delayed/':
+    'send a delayed message with a RocketMQ client, or through an AMQP exchange x-delayed-message that is bound to amq.topic',
+}
+
 const HANDLERS: Readonly<Record<number, Handler>> = {
   [PUBACK]: acknowledge,
   [PUBREC]: acknowledge,
@@ -61,8 +67,9 @@ export function handlePacket(device: Device, header: number, reader: FieldReader
     return
   }
   const handler = HANDLERS[type]
-  // MQTT 3.1 sets DUP in all packets that it repeats
-  if (type === 0 || (device.level === 3 ? header & ~DUP : header) !== headerOf(type))
+  // MQTT 3.1 sets DUP in all packets that it repeats, and Mosquitto accepts any flags in its PUBREL
+  const unused = device.level > 3 ? 0 : type === PUBREL ? 0xf : DUP
+  if (type === 0 || (header | unused) !== (headerOf(type) | unused))
     throw malformed(`no packet begins with 0x${header.toString(16)}`)
   if (!handler) throw violation(`a connected client must not send a packet of type ${type}`)
   handler(device, reader, type)
@@ -94,6 +101,7 @@ function publish(
     throw new MqttError('receiveMaximumExceeded', `more than ${device.receiveMax} messages are in flight`)
   if (alias !== undefined && aliases) message.key = aliases.resolve(alias, message.key)
   if (message.key === '') throw violation('a PUBLISH has neither a topic nor an alias')
+  if (message.key[0] === '$') noteEmqx(device, message.key, '$delayed/')
   const result = client.publish(message, qos, isRetained, packetId)
   if (caller.isLimited('send')) caller.chargeSend(CLIENT_ONLY[0], 1, message.wholeBytes)
   if (result === 'invalid') throw new MqttError('topicNameInvalid', 'the topic of a PUBLISH has a wildcard')
@@ -137,6 +145,7 @@ function subscribe(device: Device, reader: FieldReader): void {
   const filters = readSubscribe(reader, device)
   device.parts.broker.bridge.sessions.prepareFilters(filters.map(({ filter }) => filter))
   const codes = filters.map((options) => {
+    noteEmqx(device, options.filter, '$queue/')
     const result = client.subscribe(checked(options.filter), options)
     if (result === 'granted') return options.qos
     // Paho's conformance suite requires this code for a denied filter also in MQTT 5
@@ -152,6 +161,12 @@ function unsubscribe(device: Device, reader: FieldReader): void {
     client.unsubscribe(checked(filter)) ? REASONS.success : REASONS.noSubscriptionExisted,
   )
   answer(device, filterReply(UNSUBACK, level, packetId, level === 5 ? codes : []))
+}
+
+/** As in Mosquitto, these are ordinary names. */
+function noteEmqx({ clientId, parts }: Device, name: string, prefix: keyof typeof EMQX_ADVICE): void {
+  if (name.startsWith(prefix))
+    parts.ignored.note(`EMQX's prefix ${prefix} in MQTT`, { clientId, advice: EMQX_ADVICE[prefix] })
 }
 
 function checked(filter: string): string {

@@ -2,6 +2,7 @@ import type { DeviceGate } from '../../../access/devices/device-gate.ts'
 import type { Connection, Logger, Random } from '../../../base/host.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { GatewayContext } from '../../contract/gateway.ts'
+import type { IgnoredLog } from '../../contract/ignored.ts'
 import type { Reply } from '../codec/acks.ts'
 import type { FieldReader } from '../codec/fields.ts'
 import type { MqttError } from '../codec/mqtt-error.ts'
@@ -16,6 +17,7 @@ export interface MqttParts extends Pick<GatewayContext, 'broker' | 'budget' | 't
   readonly settings: MqttSettings
   readonly counters: MqttCounters
   readonly log: Logger
+  readonly ignored: IgnoredLog
   readonly random: Random
   readonly reader: FieldReader
   readonly scan: PublishScan
