@@ -18,6 +18,15 @@ import type { AlertSettings } from './alert-settings.ts'
 /** A disk is fine again when it is more than so many percentage points below its limit. */
 const DISK_MARGIN = 3
 
+const OWN_KINDS = [
+  'damage',
+  'memory',
+  'slowDisk',
+  'wrongClock',
+  'tieredStorage',
+  'damagedObjects',
+  'certificates',
+] as const
 const REPLICA_KINDS = ['brokerDown', 'replicaBehind'] as const
 
 /**
@@ -50,12 +59,10 @@ export function ownReadings(
       state: refusal ? findingOf(refusal) : 'fine',
     },
     { kind: 'disk', subject: subjectFor('disk'), state: diskState(disk, diskLimit) },
-    ...(['damage', 'memory', 'slowDisk', 'wrongClock', 'tieredStorage', 'damagedObjects'] as const).map(
-      (kind): Reading => {
-        const problem = problems.find((each) => each.kind === kind)
-        return { kind, subject: subjectFor(kind), state: problem ? findingOf(problem) : 'fine' }
-      },
-    ),
+    ...OWN_KINDS.map((kind): Reading => {
+      const problem = problems.find((each) => each.kind === kind)
+      return { kind, subject: subjectFor(kind), state: problem ? findingOf(problem) : 'fine' }
+    }),
   ]
 }
 

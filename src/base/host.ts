@@ -307,6 +307,21 @@ export interface TlsCredentials {
    * of Node.js.
    */
   readonly trusted?: string | undefined
+  /** Default: no certificate is revoked. */
+  readonly revocations?: Revocations | undefined
+}
+
+/** The revocation lists of the trusted authorities. They change while connections are open. */
+export interface Revocations {
+  /**
+   * Calls `refuse` at once if the verified certificate of a peer is not accepted, or later when it is revoked.
+   * @returns a function to call when the connection has closed
+   */
+  watch(
+    certificate: { readonly issuer: string; readonly serialNumber: string },
+    peer: 'client' | 'server',
+    refuse: (reason: string) => void,
+  ): () => void
 }
 
 /**

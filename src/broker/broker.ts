@@ -189,6 +189,8 @@ export class Broker extends Lifecycle {
   readonly holders: SpaceHolders
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
+  /** Returns the certificates and revocation lists of the process that must be replaced, or ''. */
+  tlsWarning = (): string => ''
   /** Set if the process records a history of figures. */
   trends: Trends | undefined
   /** Set if the broker has a bucket. */

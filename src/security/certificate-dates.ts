@@ -1,5 +1,10 @@
 import { X509Certificate } from 'node:crypto'
 import { messageOf } from '../base/errors.ts'
+import { utcText } from '../base/host/utc-text.ts'
+
+const WARNING_MS_MAX = 30 * 86_400_000
+
+type Validity = Readonly<Record<'fromMs' | 'untilMs', number>>
 
 /** Why certificates cannot be used at present. */
 export interface DateProblem {
@@ -21,6 +26,18 @@ export function dateProblemOf(pems: readonly string[], nowMs: number): DateProbl
     if (!next || problem.fromMs < next.fromMs) next = problem
   }
   return next
+}
+
+/** Warns in the last tenth of the validity, because some certificates and lists last for a day and others for years. */
+export function endWarningOf(what: string, { fromMs, untilMs }: Validity, nowMs: number): string[] {
+  if (untilMs - nowMs > Math.min((untilMs - fromMs) / 10, WARNING_MS_MAX)) return []
+  return [`${what} ${nowMs > untilMs ? 'expired' : 'expires'} on ${utcText(untilMs)}`]
+}
+
+/** The validity of the first certificate of a PEM file. */
+export function validityOf(pem: string): Validity {
+  const { validFrom, validTo } = new X509Certificate(pem)
+  return { fromMs: Date.parse(validFrom), untilMs: Date.parse(validTo) }
 }
 
 /** The certificates of a PEM file, each as PEM text. */

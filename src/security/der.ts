@@ -23,6 +23,39 @@ export function der(tag: number, ...parts: readonly Buffer[]): Buffer {
   return Buffer.concat([Buffer.from([tag, ...head]), content])
 }
 
+/** A value that has been read. Both buffers are views of the input. */
+export interface DerValue {
+  readonly tag: number
+  readonly whole: Buffer
+  readonly content: Buffer
+}
+
+/** Returns the values that follow each other. @throws RangeError if one is cut off */
+export function valuesIn(bytes: Buffer = Buffer.alloc(0)): DerValue[] {
+  const values: DerValue[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const first = bytes.readUInt8(at + 1)
+    const start = at + 2 + (first < 0x80 ? 0 : first - 0x80)
+    const end = start + (first < 0x80 ? first : bytes.readUIntBE(at + 2, first - 0x80))
+    if (end > bytes.length) throw new RangeError('a value is cut off')
+    values.push({
+      tag: bytes.readUInt8(at),
+      whole: bytes.subarray(at, end),
+      content: bytes.subarray(start, end),
+    })
+    at = end
+  }
+  return values
+}
+
+/** The reverse of `time`. Undefined for another value. */
+export function epochMsOf({ content, tag }: DerValue): number | undefined {
+  if (tag !== Tag.UTC_TIME && tag !== Tag.GENERALIZED_TIME) return undefined
+  const text = content.toString('latin1')
+  const century = tag === Tag.GENERALIZED_TIME ? '' : text < '50' ? '20' : '19'
+  return Date.parse(`${century}${text}`.replace(/^(.{4})(..)(..)(..)(..)/, '$1-$2-$3T$4:$5:'))
+}
+
 export function sequence(...parts: readonly Buffer[]): Buffer {
   return der(Tag.SEQUENCE, ...parts)
 }

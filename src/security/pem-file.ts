@@ -7,7 +7,7 @@ const SEQUENCE = 0x30
 const JAVA_KEY_STORE = 'feedfeed'
 
 /**
- * Reads certificates or a private key.
+ * Reads certificates, a private key or revocation lists. Only the lists may be DER.
  * @param setting what names the file, for errors
  * @throws MqError badSetting if the file does not have that
  */
@@ -15,7 +15,7 @@ export function readPem(
   files: KeyFiles,
   setting: string,
   path: string,
-  wanted: 'CERTIFICATE' | 'PRIVATE KEY',
+  wanted: 'CERTIFICATE' | 'PRIVATE KEY' | 'X509 CRL',
 ): string {
   const refuse = (problem: string, cause?: unknown): MqError =>
     new MqError('badSetting', `${setting} ${path} ${problem}`, { cause })
@@ -33,6 +33,9 @@ export function readPem(
       'is a key store of Java, not PEM. Convert it with keytool -importkeystore and openssl pkcs12',
     )
   if (content[0] === SEQUENCE && !content.includes('-----BEGIN')) {
+    // authorities publish their lists in this form
+    if (wanted === 'X509 CRL')
+      return `-----BEGIN ${wanted}-----\n${content.toString('base64')}\n-----END ${wanted}-----`
     const command = wanted === 'CERTIFICATE' ? 'x509' : 'pkey'
     throw refuse(
       `is DER or PFX, not PEM. Convert it: openssl ${command} -inform der -in FILE, or openssl pkcs12 -nodes -in FILE`,
@@ -43,7 +46,7 @@ export function readPem(
   if (text.includes(`${wanted}-----`)) return text
   if (text.trim() === '') throw refuse('is empty')
   const found = /^-----BEGIN ([A-Z\d ]{1,40})-----/m.exec(text)?.[1]
-  const what = wanted.toLowerCase()
+  const what = wanted === 'X509 CRL' ? 'revocation list' : wanted.toLowerCase()
   throw refuse(
     found
       ? `has no ${what}, but a block ${found}. Check whether two files are swapped`

@@ -56,6 +56,10 @@ export const securitySettings = {
     'whether clients may or must send a certificate. It is always verified',
   ),
   tlsServerTrustCertPath: path('', 'certificate authorities for certificates of clients, PEM'),
+  tlsServerCrlPath: path(
+    '',
+    'revocation lists, PEM or DER. Each authority that signs certificates of clients then needs a current one',
+  ),
   tlsEnable: flag(false, 'use TLS for connections of the broker to NameServers and to its master'),
   tlsClientAuthServer: flag(true, 'verify the certificates of NameServers and of the master'),
   tlsClientCertPath: path('', 'certificate that the broker sends to NameServers and to its master, PEM'),

@@ -1,14 +1,20 @@
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
 import { chmodSync, copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { connect, type TLSSocket } from 'node:tls'
 import { keyFiles } from '../base/host/real/real-key-files.ts'
+import { RealNet } from '../base/host/real/real-net.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { testPem, testPemPath } from '../base/host/test-kit/test-pem.ts'
+import type { Endpoint, NetSecurity } from '../base/host.ts'
+import { SILENT_LOG } from '../base/silent-log.ts'
 import { savedForms } from '../base/written/test-kit/test-forms.ts'
 import { type SecuritySettings, securitySettings } from './security-settings.ts'
+import { TestCertificate } from './test-kit/test-authority.ts'
 import { TlsFiles } from './tls-files.ts'
 
 /** Settings for TLS with copies of certificate and key that the test can change. */
@@ -44,6 +50,164 @@ class Setup {
     return new TlsFiles(config, { clock: this.clock, log }, keyFiles(platform))
   }
 }
+
+describe('revocation lists', () => {
+  const root = new TestCertificate('root')
+  const middle = new TestCertificate('middle', root, true)
+  const other = new TestCertificate('other')
+  const [first, second] = [new TestCertificate('a', root), new TestCertificate('b', root)]
+  const [below, stranger] = [new TestCertificate('c', middle), new TestCertificate('d', other)]
+  const TRUSTED = root.cert + middle.cert + other.cert
+
+  /** @param list none: the setting is empty */
+  function open(t: TestContext, list?: string | Buffer, trusted = TRUSTED, more = {}) {
+    const setup = new Setup(t)
+    const [tlsServerCrlPath, tlsServerTrustCertPath] = [join(setup.dir, 'crl'), join(setup.dir, 'ca.pem')]
+    writeFileSync(tlsServerTrustCertPath, trusted)
+    if (list !== undefined) writeFileSync(tlsServerCrlPath, list)
+    const paths = { tlsServerTrustCertPath, ...(list !== undefined && { tlsServerCrlPath }) }
+    const files = setup.files({ tlsServerNeedClientAuth: 'optional', ...paths, ...more })
+    const verdictOf = ({ cert }: TestCertificate): string => {
+      let verdict = 'accepted'
+      files.security?.server?.credentials.revocations?.watch(
+        new X509Certificate(cert),
+        'client',
+        (reason) => {
+          verdict = /revoked|expired|no revocation list/.exec(reason)?.[0] ?? reason
+        },
+      )()
+      return verdict
+    }
+    const change = (content: string | Buffer): void => {
+      writeFileSync(tlsServerCrlPath, content)
+      files.reload()
+    }
+    return { setup, files, change, verdicts: () => [first, second, below, stranger].map(verdictOf).join() }
+  }
+
+  async function listening(t: TestContext, security: NetSecurity | undefined): Promise<Endpoint> {
+    const listener = await new RealNet(SILENT_LOG, security).listen(
+      { host: '127.0.0.1', port: 0 },
+      (each) => {
+        t.after(() => each.destroy())
+        each.start({
+          data: () => each.write(Buffer.from(`${each.tls?.commonName}`)),
+          drained() {},
+          closed() {},
+        })
+      },
+    )
+    t.after(() => listener.close())
+    return listener.endpoint
+  }
+
+  it('are read as PEM in each form, as DER, and several from one file', (t) => {
+    const lists = savedForms(root.list([first]) + middle.list()).values()
+    for (const list of [...lists, Buffer.concat([root.derList([first]), middle.derList()])])
+      assert.equal(open(t, list).verdicts(), 'revoked,accepted,accepted,no revocation list')
+  })
+
+  it('revoke all certificates of a revoked authority', (t) => {
+    const lists = root.list([middle]) + middle.list() + other.list()
+    assert.equal(open(t, lists).verdicts(), 'accepted,accepted,revoked,accepted')
+  })
+
+  it('in the trust file only revoke', (t) => {
+    const { verdicts } = open(t, undefined, TRUSTED + root.list([second], Date.UTC(2025, 0, 1)))
+    assert.equal(verdicts(), 'accepted,revoked,accepted,accepted')
+  })
+
+  it('cause a warning before they expire, and refuse their clients after that', (t) => {
+    const { files, setup, verdicts } = open(t, root.list([], Date.UTC(2025, 7, 1)) + middle.list())
+    assert.equal(files.warning, '')
+    setup.clock.setWallMs(Date.UTC(2025, 6, 25))
+    assert.match(files.warning, /^the revocation list of CN=root expires on 2025-08-01/)
+    assert.equal(verdicts(), 'accepted,accepted,accepted,no revocation list')
+    setup.clock.setWallMs(Date.UTC(2025, 7, 2))
+    assert.equal(verdicts(), 'expired,expired,accepted,no revocation list')
+    setup.clock.setWallMs(Date.UTC(2124, 5, 1))
+    assert.match(files.warning, /^the certificate .*server.pem expired on 2124/)
+  })
+
+  it('that are invalid prevent a start, and leave the previous ones in use', (t) => {
+    const [pem, bytes] = [root.list(), root.derList()]
+    const cut = Array.from(bytes, (_, length) => bytes.subarray(0, length))
+    const forged = new TestCertificate('root').list()
+    const { change, files, verdicts } = open(t, root.list([first]))
+    for (const list of [
+      ...cut,
+      pem + pem.slice(0, -30),
+      forged,
+      root.cert,
+      new X509Certificate(root.cert).raw,
+    ]) {
+      change(list)
+      assert.match(files.warning, /^tlsServerCrlPath .*; the previous lists are in use$/)
+      assert.match(verdicts(), /^revoked,accepted/)
+    }
+    assert.throws(() => open(t, forged), /no authority in tlsServerTrustCertPath has signed/)
+    assert.throws(
+      () => open(t, pem, TRUSTED, { tlsServerNeedClientAuth: 'none' }),
+      /requires TLS with client/,
+    )
+    change(pem)
+    assert.deepEqual([files.warning, verdicts().split(',')[0]], ['', 'accepted'])
+  })
+
+  for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const)
+    it(`close open connections, and refuse resumed sessions of ${maxVersion}`, async (t) => {
+      const { change, files } = open(t, root.list())
+      const at = await listening(t, files.security)
+      const dial = ({ cert, key }: TestCertificate, session?: Buffer) => {
+        const socket = connect({
+          ...at,
+          ca: testPem('ca.pem'),
+          cert,
+          key,
+          maxVersion,
+          ...(session && { session }),
+        })
+        t.after(() => socket.destroy())
+        return socket.on('error', () => undefined)
+      }
+      const nameAt = (socket: TLSSocket): Promise<string> =>
+        new Promise((resolve) => {
+          socket.once('data', (name) => resolve(`${name}`)).once('close', () => resolve('closed'))
+          socket.write('?')
+        })
+      const [stolen, kept] = [dial(first), dial(second)]
+      const [[session], ...names] = await Promise.all([once(stolen, 'session'), nameAt(stolen), nameAt(kept)])
+      const resumed = dial(first, session)
+      assert.deepEqual([...names, await nameAt(resumed), resumed.isSessionReused()], ['a', 'b', 'a', true])
+      change(root.list([first]))
+      const after = await Promise.all([stolen, resumed, dial(first, session), dial(first), kept].map(nameAt))
+      assert.deepEqual(after, ['closed', 'closed', 'closed', 'closed', 'b'])
+      if (maxVersion === 'TLSv1.3') return
+      kept.renegotiate({}, () => kept.destroy(new Error('has renegotiated')))
+      assert.match(String(await once(kept, 'error')), /no renegotiation/)
+    })
+
+  it('apply to the brokers that this one connects to', async (t) => {
+    const tlsClientTrustCertPath = join(new Setup(t).dir, 'ca.pem')
+    writeFileSync(tlsClientTrustCertPath, root.cert)
+    const { change, files } = open(t, root.list(), TRUSTED, { tlsEnable: 'true', tlsClientTrustCertPath })
+    const { cert, key } = new TestCertificate('localhost', root)
+    const peer = new TestCertificate('localhost', root)
+    const serve = (certificate: string, privateKey: string) =>
+      listening(t, {
+        server: { mode: 'enforcing', clientAuth: 'none', credentials: { certificate, privateKey } },
+      })
+    const [good, bad] = [await serve(cert, key), await serve(peer.cert, peer.key)]
+    const net = new RealNet(SILENT_LOG, files.security)
+    const dial = ({ port }: Endpoint) => net.connect({ host: 'localhost', port }, 5000)
+    const connection = await dial(bad)
+    const closed = new Promise((resolve) => connection.start({ data() {}, drained() {}, closed: resolve }))
+    change(root.list([peer]))
+    assert.match(String(await closed), /is revoked/)
+    await assert.rejects(dial(bad), /is revoked/)
+    ;(await dial(good)).destroy()
+  })
+})
 
 describe('TlsFiles', () => {
   it('are unused without a certificate, or if TLS is disabled', (t) => {

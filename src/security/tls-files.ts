@@ -2,8 +2,15 @@ import { MqError, messageOf } from '../base/errors.ts'
 import type { Clock, Logger, NetSecurity, Siblings, Timer, TlsCredentials } from '../base/host.ts'
 import type { KeyFiles } from '../base/key-files.ts'
 import { unquoted } from '../base/written/odd-text.ts'
-import { certificatesIn, type DateProblem, dateProblemOf } from './certificate-dates.ts'
+import {
+  certificatesIn,
+  type DateProblem,
+  dateProblemOf,
+  endWarningOf,
+  validityOf,
+} from './certificate-dates.ts'
 import { readPem } from './pem-file.ts'
+import { RevocationFiles } from './revocation-files.ts'
 import type { SecuritySettings } from './security-settings.ts'
 
 const CHECK_INTERVAL_MS = 10_000
@@ -30,6 +37,7 @@ export class TlsFiles {
   readonly #siblings: Siblings | undefined
   readonly #server: CredentialFiles | undefined
   readonly #client: CredentialFiles | undefined
+  readonly #revocations: RevocationFiles | undefined
   #timer: Timer | undefined
 
   /** @throws MqError badSetting when a file is missing or invalid, or settings contradict each other */
@@ -56,8 +64,17 @@ export class TlsFiles {
         `tlsServerNeedClientAuth ${config.tlsServerNeedClientAuth} requires tlsServerTrustCertPath, the authorities for client certificates`,
       )
     }
-    if (tlsServerMode !== 'disabled' && tlsServerCertPath !== '') {
-      this.#server = new CredentialFiles(files, {
+    const isServing = tlsServerMode !== 'disabled' && tlsServerCertPath !== ''
+    if (isServing && config.tlsServerNeedClientAuth !== 'none')
+      this.#revocations = new RevocationFiles(config, { ...parts, files })
+    else if (config.tlsServerCrlPath !== '')
+      throw new MqError(
+        'badSetting',
+        'tlsServerCrlPath requires TLS with client certificates: set tlsServerCertPath and tlsServerNeedClientAuth',
+      )
+    for (const warning of this.#revocations?.warnings ?? []) this.#log.warn({}, `${warning}: replace it`)
+    if (isServing) {
+      this.#server = new CredentialFiles(files, this.#revocations, {
         prefix: 'tlsServer',
         certificate: tlsServerCertPath,
         privateKey: tlsServerKeyPath,
@@ -68,7 +85,7 @@ export class TlsFiles {
       this.#warnOfDates(this.#server)
     }
     if (config.tlsEnable) {
-      this.#client = new CredentialFiles(files, {
+      this.#client = new CredentialFiles(files, this.#revocations, {
         prefix: 'tlsClient',
         certificate: config.tlsClientCertPath,
         privateKey: config.tlsClientKeyPath,
@@ -106,6 +123,17 @@ export class TlsFiles {
     }
   }
 
+  /** The own certificates and the revocation lists that must be replaced. Empty if there are none. */
+  get warning(): string {
+    const ends = [this.#server, this.#client].flatMap((files) => {
+      const pem = files?.credentials.certificate
+      return pem
+        ? endWarningOf(`the certificate ${files.paths.certificate}`, validityOf(pem), this.#clock.nowMs())
+        : []
+    })
+    return [...new Set(ends), ...(this.#revocations?.warnings ?? [])].join('; ')
+  }
+
   /** Starts to check the files for changes. */
   watch(): void {
     if (!this.hasFiles) return
@@ -125,6 +153,7 @@ export class TlsFiles {
 
   /** Reads the files that have changed. */
   reload(): void {
+    this.#revocations?.reload()
     for (const files of [this.#server, this.#client]) {
       try {
         if (files?.reload(this.#clock.nowMs()))
@@ -161,13 +190,15 @@ class CredentialFiles {
   readonly paths: CredentialPaths
   credentials: TlsCredentials
   readonly #files: KeyFiles
+  readonly #revocations: RevocationFiles | undefined
   #stamp: string
   /** Time at which changed files become valid. */
   #validFromMs = Number.POSITIVE_INFINITY
 
   /** @throws MqError badSetting */
-  constructor(files: KeyFiles, paths: CredentialPaths) {
+  constructor(files: KeyFiles, revocations: RevocationFiles | undefined, paths: CredentialPaths) {
     this.#files = files
+    this.#revocations = revocations
     this.paths = paths
     this.#stamp = this.#readStamp()
     this.credentials = this.#read()
@@ -221,6 +252,7 @@ class CredentialFiles {
       privateKey: read('KeyPath', privateKey, 'PRIVATE KEY'),
       passphrase: passphrase || undefined,
       trusted: read('TrustCertPath', trusted, 'CERTIFICATE'),
+      revocations: this.#revocations,
     }
     try {
       return withPassphrase(this.#files, credentials)

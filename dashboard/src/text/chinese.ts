@@ -8,6 +8,7 @@ export const chinese = {
   'A replica of {broker} ({address}) has a problem with tiered storage.':
     '{broker} 的副本（{address}）的分层存储有问题。',
   'A replica of {broker} ({address}) has a slow disk.': '{broker} 的副本（{address}）磁盘过慢。',
+  '{broker} ({address}) needs new files for TLS.': '{broker}（{address}）需要更换 TLS 文件。',
   'A replica of {broker} ({address}) has a wrong clock.': '{broker} 的副本（{address}）时钟不准。',
   'A replica of {broker} ({address}) is {bytes} behind.': '{broker} 的副本（{address}）落后 {bytes}。',
   'A reset has moved the group past it, or the group began after it.':

@@ -65,6 +65,8 @@ export function checkBroker(
       `${info.get('memoryPercent')} % of the budget is in use: ${info.get('memoryUse')}`,
       'delete what is not needed, or raise memoryBytesMax',
     )
+  const tlsWarning = info.get('tlsWarning')
+  if (tlsWarning) report(`TLS of ${brokerName}`, tlsWarning, 'replace the file. That needs no restart')
   checkStore(brokerName, state, report)
   checkDamage(brokerName, state, report)
   if (info.has('untraceableRetries'))

@@ -181,6 +181,10 @@ export function machineProblems(summary: BrokerSummary): Problem[] {
     const finding = `${nameOf(summary)} has a clock that is ${differenceText(aheadMs)} its group.`
     problems.push({ ...about, kind: 'wrongClock', finding })
   }
+  if (info?.has('tlsWarning')) {
+    const finding = `${nameOf(summary)} needs new files for TLS: ${info.get('tlsWarning')}.`
+    problems.push({ ...about, kind: 'certificates', finding })
+  }
   return problems
 }
 

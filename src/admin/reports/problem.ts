@@ -28,6 +28,7 @@ export const problemKinds = [
   'recoveredMessages',
   'slowDisk',
   'wrongClock',
+  'certificates',
   'catalogueBehind',
   'operationStuck',
   'outsideCatalogue',

@@ -38,6 +38,7 @@ export function runtimeInfo(broker: Broker, holdersText?: string): Map<string, s
     ...pools(),
     ...delays(broker),
     ...timers(broker),
+    ...certificates(broker.tlsWarning()),
     ...tier(broker),
   ])
 }
@@ -52,6 +53,7 @@ export function storeInfo(broker: Broker): Map<string, string> {
     ...repairs(broker.store, broker.host),
     ...tier(broker),
     ...wrongClock(broker.store.groupClock.aheadMs),
+    ...certificates(broker.tlsWarning()),
   ])
 }
 
@@ -146,6 +148,10 @@ function log({ host, retryOwners, store }: Broker): Pairs {
     ...future(store.time.reportedAheadMs),
     ...wrongClock(store.groupClock.aheadMs),
   ]
+}
+
+function certificates(warning: string): Pairs {
+  return warning === '' ? [] : [['tlsWarning', warning]]
 }
 
 /** Not in RocketMQ. Only present if messages are rejected. */

@@ -29,6 +29,7 @@ export const ALERT_KINDS = [
   'tieredStorage',
   'slowDisk',
   'wrongClock',
+  'certificates',
   'deadLetters',
   'queuesDown',
   'blockedPublishers',

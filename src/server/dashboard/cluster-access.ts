@@ -21,7 +21,8 @@ export function clusterAccessOf(system: System, siblings: Siblings, caller?: Cal
       isRequired: caller !== undefined && needsAddress(system.users, caller),
     },
     security: {
-      client: client && { ...client },
+      // a thread gets only data
+      client: client && { ...client, credentials: { ...client.credentials, revocations: undefined } },
       siblings: server?.siblings && { ...siblings, ports: [...siblings.ports, ...ownPorts] },
     },
   }

@@ -26,6 +26,8 @@ interface Parts {
   readonly trends: Trends | undefined
   /** Undefined without a bucket. */
   readonly tier: FeatureFactory | undefined
+  /** See `Broker`. */
+  readonly tlsWarning: () => string
   readonly onJoined?: () => void
 }
 
@@ -41,6 +43,7 @@ export function brokerSetupOf({
   processId,
   startId,
   tier,
+  tlsWarning,
 }: Parts): BrokerSetup {
   const { values } = config
   const history = { wasAccepted: false }
@@ -62,6 +65,7 @@ export function brokerSetupOf({
     opened: (broker) => {
       broker.alerting = alerting
       broker.trends = trends
+      broker.tlsWarning = tlsWarning
       noteBrokerName(host, values.storePathRootDir, values.brokerName)
       followConfig(config, broker)
       auth.opened(broker)

@@ -452,6 +452,7 @@ export class System {
         alerting: this.#alerts,
         trends: this.#trends,
         tier: this.#tier,
+        tlsWarning: () => this.#tls.warning,
       }),
       ports,
       signer: auth.signer,

@@ -102,6 +102,7 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     ...toBrokers,
     hasCause: true,
   },
+  certificates: { sentence: '{broker} ({address}) needs new files for TLS.', ...toBrokers, hasCause: true },
   keeperDown: { sentence: 'The keeper {broker} is unavailable.', ...toCluster, tab: 'groups' },
   brokerGroupDown: { sentence: 'Broker group {broker} is missing.', ...toCluster, tab: 'groups' },
   awaitsCatalogue: { sentence: 'Broker {broker} waits for the catalogue.', ...toCluster, tab: 'groups' },

@@ -242,10 +242,20 @@ function openSecureSocket(to: Endpoint, address: string, tls: ClientTls): TLSSoc
     ...socketOptions(address, to.port),
     ...tlsOptions(to, tls),
     // called only if a trusted authority has signed the certificate
-    checkServerIdentity: (name, certificate) =>
-      isOwn(certificate, tls) && socket.remoteAddress === socket.localAddress
-        ? undefined
-        : checkServerIdentity(name, certificate),
+    checkServerIdentity: (name, certificate) => {
+      let revoked: Error | undefined
+      const forget = tls.credentials.revocations?.watch(
+        new X509Certificate(certificate.raw),
+        'server',
+        (reason) => {
+          revoked = new Error(reason)
+          socket.destroy(revoked)
+        },
+      )
+      if (forget) socket.once('close', forget)
+      const isHere = isOwn(certificate, tls) && socket.remoteAddress === socket.localAddress
+      return revoked ?? (isHere ? undefined : checkServerIdentity(name, certificate))
+    },
   })
   return socket
 }

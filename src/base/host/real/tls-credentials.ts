@@ -1,3 +1,4 @@
+import { constants } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { MqError, messageOf } from '../../errors.ts'
 import type { TlsCredentials } from '../../host.ts'
@@ -21,9 +22,11 @@ export function secureContextOf(credentials: TlsCredentials): SecureContext {
 }
 
 export function secureContextOptions(credentials: TlsCredentials): SecureContextOptions {
-  const { certificate, privateKey, passphrase, trusted } = credentials
+  const { certificate, privateKey, passphrase, revocations, trusted } = credentials
   return {
     minVersion: TLS_VERSION_MIN,
+    // the certificate of a second handshake would not be checked
+    ...(revocations && { secureOptions: constants.SSL_OP_NO_RENEGOTIATION }),
     ...(certificate !== undefined && { cert: certificate }),
     ...(privateKey !== undefined && { key: privateKey }),
     ...(passphrase !== undefined && { passphrase }),

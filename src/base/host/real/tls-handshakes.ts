@@ -47,12 +47,25 @@ export class TlsHandshakes {
   #secured(socket: TLSSocket): void {
     const place = placeOf(socket)
     const handshake = this.#handshakes.get(place)
-    const isUntrusted = !socket.authorized && Object.keys(socket.getPeerCertificate()).length > 0
-    if (isUntrusted && this.#tls.clientAuth !== 'none') {
-      this.#failed(socket, `untrusted certificate: ${messageOf(socket.authorizationError)}`)
-    } else if (handshake) handshake.onSecured(socket)
+    if (this.#tls.clientAuth !== 'none') this.#checkCertificate(socket, handshake?.peer)
+    if (handshake && !socket.destroyed) handshake.onSecured(socket)
     else socket.destroy()
     this.#handshakes.delete(place)
+  }
+
+  /** A resumed session has the certificate of its first handshake. */
+  #checkCertificate(socket: TLSSocket, peer: Endpoint | undefined): void {
+    const certificate = socket.getPeerX509Certificate()
+    if (!certificate) return
+    if (!socket.authorized) {
+      this.#failed(socket, `untrusted certificate: ${messageOf(socket.authorizationError)}`)
+      return
+    }
+    const forget = this.#used?.revocations?.watch(certificate, 'client', (reason) => {
+      this.#log.warn({ peer, reason }, 'connection closed: certificate refused')
+      socket.destroy()
+    })
+    if (forget) socket.once('close', forget)
   }
 
   #failed(socket: Socket, reason: string): void {
