@@ -1,3 +1,4 @@
+import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { hasSlowDisk, type RaftStatus } from '../../protocol/body/replication-status.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
@@ -42,13 +43,14 @@ export async function checkPorts(
   const { info } = broker
   const clients = clientCountsText(info)
   if (clients !== '') report(`clients of ${name}`, clients)
-  for (const checks of context.dialects.all.flatMap((dialect) => dialect.checks ?? [])) {
+  for (const { checks, name: protocol } of context.dialects.all) {
+    if (!checks) continue
     const what = `${checks.title} of ${name}`
     const offReason = checks.offKey && info.get(checks.offKey)
     if (offReason !== undefined) report(what, `is off, so ${checks.clients} cannot connect: ${offReason}`)
     const address = info.get(checks.addressKey)
     if (address === undefined) continue
-    const { finding, isSkipped, todo } = await verdictOf(context, broker, checks, address)
+    const { finding, isSkipped, todo } = await verdictOf(context, broker, checks, { address, protocol })
     report(what, finding, todo, isSkipped ? 'skipped' : undefined)
     const warning = checks.warningKey && info.get(checks.warningKey)
     if (warning) report(`${checks.title} settings of ${name}`, `Warning: ${warning}`)
@@ -86,7 +88,7 @@ async function verdictOf(
   context: VerbContext,
   broker: ProbedBroker,
   checks: PortChecks,
-  address: string,
+  { address, protocol }: { readonly address: string; readonly protocol: string },
 ): Promise<Verdict> {
   const { cluster } = context
   const { addressSetting: setting, clients, encodeProbe: encode, marksKey } = checks
@@ -109,6 +111,9 @@ async function verdictOf(
     problem = await problemAt(secured, port)
   }
   if (problem === undefined) return success
+  const bound = (await settingsOf(cluster, broker)).get(`${protocol}BindAddress`) ?? ''
+  if (isLoopback(bound) && !isLoopback(endpointOf(broker.address).host))
+    return { finding: `not tested: ${gets}, and only the broker's machine reaches it`, isSkipped: true }
   const direct = directAddressOf(cluster, broker.address)
   if (direct !== undefined) return { finding: untestedText(gets, problem, direct), todo: OUTSIDE_ONLY }
   const [finding, todo] = [`${gets}, which ${problem}`, remedyFor(cluster, port, problem)]

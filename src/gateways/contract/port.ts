@@ -17,17 +17,18 @@ import type { LeaderWait, PortState, Router, Service, ServiceContext } from './s
 
 /** The network of a server, with its certificates. */
 export interface Sockets {
+  /** That of the main port. */
   readonly bindAddress: string
   /**
    * Returns the host that clients get, unless a protocol has its own address.
    * @throws MqError badSetting
    */
-  clientsHost(): string
+  clientsHost(protocol: Protocol): string
   /**
    * Returns the host of this broker in the network of the brokers.
    * @throws MqError badSetting
    */
-  directHost(): string
+  directHost(protocol: Protocol): string
   /** @throws MqError portTaken, badSetting, with the setting to change */
   listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener>
 }
@@ -127,12 +128,12 @@ export class Port implements PortState {
     const { protocol, values } = this
     const { sockets } = this.#parts
     const given = values.address === '' ? undefined : endpointOf(values.address)
-    const clientsHost = given?.host ?? sockets.clientsHost()
+    const clientsHost = given?.host ?? sockets.clientsHost(protocol)
     const [first, ...others] = namedPorts(protocol.listener, values)
     const endpoint = await this.#listenAt({ ...first, port: reserved ?? first.port }, clientsHost)
     for (const other of others) {
       const { port } = await this.#listenAt(other, clientsHost)
-      if (other.isDirect) this.direct = { host: sockets.directHost(), port }
+      if (other.isDirect) this.direct = { host: sockets.directHost(protocol), port }
     }
     this.endpoint = endpoint
     this.advertised = given ?? { host: clientsHost, port: endpoint.port }
@@ -158,7 +159,7 @@ export class Port implements PortState {
       if (this.#morePorts.has(named.port)) continue
       this.#morePorts.add(named.port)
       try {
-        await this.#listenAt(named, sockets.clientsHost())
+        await this.#listenAt(named, sockets.clientsHost(protocol))
       } catch (error) {
         host.log.warn({}, `${protocol.clients} cannot use port ${named.port}: ${messageOf(error)}`)
       }

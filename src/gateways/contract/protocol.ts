@@ -60,6 +60,8 @@ export interface ListenerSpec {
   readonly usual?: { readonly port: number; readonly holders: string }
   /** Set if clients use TLS by default. The port then has a self-signed certificate, unless the operator sets one. */
   readonly defaultTls?: { readonly alpn: readonly string[] }
+  /** Whether its own settings make all clients log in. It may then be open to a network without authentication. */
+  requiresLogin?(values: ValuesOf<SettingTable>): boolean
   /** Whether the gateway uses `Connection.tls`. A follower then passes it on, so clients must speak first. */
   readonly readsTls?: boolean
   /** Whether the gateway is loaded and created for its first client, instead of at the start. */
@@ -106,6 +108,11 @@ export interface ListenerValues {
 /** Whether NameServers, tools and other brokers use the port of this protocol too. */
 export function hasMainPort({ atFollower }: Protocol): boolean {
   return atFollower === 'relay'
+}
+
+/** The name of the setting with the address of all ports of a protocol. The server declares it. */
+export function bindSettingOf(protocol: Protocol): string {
+  return hasMainPort(protocol) ? 'bindAddress' : `${protocol.name}BindAddress`
 }
 
 export function listenerValues(

@@ -1,3 +1,4 @@
+import { requiresLogin } from '../../access/devices/device-settings.ts'
 import type { Protocol } from '../contract/protocol.ts'
 import { mqttDialect } from './dialect.ts'
 import { MqttService } from './service.ts'
@@ -19,6 +20,7 @@ export const mqtt: Protocol<typeof mqttSettings> = {
       { what: 'the WebSocket listener for MQTT clients', setting: 'mqttWebSocketPort' },
     ],
     usual: { port: 1883, holders: 'another TernMQ or Mosquitto' },
+    requiresLogin,
     readsTls: true,
   },
   dialect: mqttDialect,

@@ -4,7 +4,7 @@ import { RELEASE } from '../../base/release.ts'
 import { endpointText, isLoopback } from '../../base/written/address.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import type { Protocol } from '../../gateways/contract/protocol.ts'
-import { dialText } from '../config/addresses.ts'
+import { bindingOf, dialText } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
 import type { BrokerPlan } from '../machine/broker-plans.ts'
 
@@ -56,7 +56,10 @@ export function startupBanner({
     rows.push(['bucket', `${config.tieredStoreUrl} (ternmq doctor tests it)`])
   if (advertised && advertised !== (broker && endpointText(broker)))
     rows.push(['advertised', `${advertised} (clients get this from the NameServer, and must reach it)`])
-  pushAll(rows, ports.flatMap(portRows))
+  pushAll(
+    rows,
+    ports.flatMap((port) => portRows(port, config)),
+  )
   const dashboard = dashboardAddress({ config, http })
   if (dashboard) rows.push(['dashboard', dashboard])
   if (http) rows.push(['HTTP', `http://${endpointText(http)}/healthz, /readyz, /metrics`])
@@ -80,9 +83,14 @@ export function dashboardAddress({ config, http }: Pick<Started, 'config' | 'htt
   return `${isHttps ? 'https' : 'http'}://${dialText(http, config)}`
 }
 
-function portRows({ addresses, offReason, protocol }: StartedPort): (readonly [string, string])[] {
+function portRows(
+  { addresses, offReason, protocol }: StartedPort,
+  config: Config,
+): (readonly [string, string])[] {
   const { clients, listener, title } = protocol
-  if (addresses !== '') return [[title, `${addresses} (${listener.shown?.hint ?? `for ${clients}`})`]]
+  const { addressSetting, host } = bindingOf(protocol, config)
+  const own = addressSetting === 'bindAddress' ? '' : `; listens on ${host}`
+  if (addresses !== '') return [[title, `${addresses} (${listener.shown?.hint ?? `for ${clients}`}${own})`]]
   return offReason ? [[title, `off: ${offReason}`]] : []
 }
 

@@ -2,10 +2,12 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Host } from '../../base/host.ts'
 import { endpointText, isLoopback } from '../../base/written/address.ts'
+import { kafka } from '../../gateways/kafka/protocol.ts'
 import {
   advertisedHost,
   advertisedOf,
   checkBindAddress,
+  configFor,
   dialText,
   haAddressOf,
   warnOfOpenProxyRange,
@@ -49,6 +51,34 @@ describe('addresses', () => {
     assert.equal(advertisedHost(configOf({ bindAddress: '10.0.0.1' })), '10.0.0.1')
     assert.equal(advertisedHost(configOf({ bindAddress: 'localhost' })), '127.0.0.1')
     assert.equal(advertisedHost(configOf({ bindAddress: '0.0.0.0', brokerIP1: 'mq.example' })), 'mq.example')
+  })
+})
+
+describe('the bind address of a protocol', () => {
+  const MQTT = { mqttListenPort: 1883, mqttBindAddress: '0.0.0.0' }
+  const check = (given: object): void => checkBindAddress(configOf(given), false)
+
+  it('needs users for this protocol, if it is on', () => {
+    for (const more of [{}, { mqttAclFile: 'acl' }, { mqttPasswordFile: 'p', mqttAllowAnonymous: 'true' }])
+      assert.throws(() => check({ ...MQTT, ...more }), /mqttBindAddress 0.0.0.0 can be reached/)
+    const guarded = { ...MQTT, mqttPasswordFile: 'p', advertisedMqttAddress: 'mq:1883' }
+    check({ ...guarded, kafkaBindAddress: '0.0.0.0' })
+    assert.throws(
+      () => check({ ...guarded, kafkaBindAddress: '::', kafkaListenPort: 1 }),
+      /kafkaBindAddress ::/,
+    )
+    assert.throws(() => check({ ...guarded, bindAddress: '0.0.0.0' }), /: bindAddress 0.0.0.0/)
+    assert.throws(() => check({ ...guarded, mqttBindAddress: 'localhost' }), /Set mqttBindAddress too/)
+  })
+
+  it('is the host for its clients, unless it is a wildcard', () => {
+    const hostOf = (given: object): string => advertisedHost(configFor(kafka, configOf(given)))
+    const broker = { bindAddress: '0.0.0.0', brokerIP1: 'mq' }
+    assert.equal(hostOf(broker), 'mq')
+    assert.equal(hostOf({ ...broker, kafkaBindAddress: '10.0.0.2' }), '10.0.0.2')
+    assert.equal(hostOf({ ...broker, kafkaBindAddress: 'localhost' }), '127.0.0.1')
+    assert.equal(hostOf({ bindAddress: '10.0.0.1', kafkaBindAddress: '0.0.0.0' }), '10.0.0.1')
+    assert.equal(`${hostOf({ kafkaBindAddress: '::' })}:1`, dialText({ host: '::', port: 1 }, configOf({})))
   })
 })
 

@@ -5,9 +5,14 @@ import type { Endpoint, Host, Logger } from '../../base/host.ts'
 import { endpointOf, endpointText, isLoopback, isWildcard } from '../../base/written/address.ts'
 import type { Advertised } from '../../cluster/process-parts.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
-import { listenerValues } from '../../gateways/contract/protocol.ts'
+import {
+  bindSettingOf,
+  hasMainPort,
+  listenerValues,
+  type Protocol,
+} from '../../gateways/contract/protocol.ts'
 import { protocols } from '../protocols.ts'
-import { type Config, settingOf } from './settings.ts'
+import { type Config, type SettingName, settingOf } from './settings.ts'
 
 /** Longest time for which a start waits for the address of its host name. */
 const LOOKUP_MS_MAX = 3000
@@ -22,21 +27,53 @@ export function warnOfOpenProxyRange({ proxyProtocolAddresses }: Config, log: Lo
     )
 }
 
-/** Whether other machines reach the broker: directly, or through a load balancer on this one. */
-export function isOpenToOthers(config: Config): boolean {
-  const { bindAddress, proxyProtocolAddresses } = config
-  return !isLoopback(bindAddress) || (proxyProtocolAddresses !== '' && outerSettingOf(config) !== undefined)
+/** Returns where the ports of a protocol listen, and the setting that decides it. */
+export function bindingOf(protocol: Protocol, config: Config): { host: string; addressSetting: string } {
+  const own = bindSettingOf(protocol)
+  const addressSetting = config[own as SettingName] ? own : 'bindAddress'
+  const host = String(config[addressSetting as SettingName])
+  // on some systems localhost is ::1, which many clients do not try
+  return { host: host === 'localhost' ? '127.0.0.1' : host, addressSetting }
 }
 
-/** The first setting that names a host beyond loopback, as `brokerIP1 10.0.0.1`. */
-export function outerSettingOf(config: Config): string | undefined {
-  for (const { listener } of protocols) {
-    const { address } = listenerValues(listener, config)
+/** Returns the settings from which the hosts for the clients of a protocol follow. */
+export function configFor(protocol: Protocol, config: Config): Config {
+  const { host } = bindingOf(protocol, config)
+  if (host === config.bindAddress) return config
+  // the hosts of the broker lead to the port only if it listens on all addresses
+  if (!isWildcard(host)) return { ...config, bindAddress: host, brokerIP1: '', advertisedAddress: '' }
+  const outer = isLoopback(config.bindAddress) ? outerAddress() : undefined
+  return outer === undefined ? config : { ...config, bindAddress: outer }
+}
+
+/** Returns the protocols that other machines reach, each with the setting that opens it, as `bindAddress 0.0.0.0`. */
+export function openPortsOf(config: Config, list: readonly Protocol[] = protocols): [Protocol, string][] {
+  return list.flatMap((protocol): [Protocol, string][] => {
+    const { addressSetting, host } = bindingOf(protocol, config)
+    const isOn = listenerValues(protocol.listener, config).mode !== 'disabled'
+    if (isOn && !isLoopback(host)) return [[protocol, `${addressSetting} ${host}`]]
+    // a load balancer on this machine
+    const outer = config.proxyProtocolAddresses === '' ? undefined : outerSettingOf(config, [protocol])
+    return outer === undefined ? [] : [[protocol, outer]]
+  })
+}
+
+/** The first setting that names a host beyond loopback for a port on loopback, as `brokerIP1 10.0.0.1`. */
+export function outerSettingOf(config: Config, list: readonly Protocol[] = protocols): string | undefined {
+  for (const protocol of list) {
+    if (!isLoopback(bindingOf(protocol, config).host)) continue
+    const { address } = listenerValues(protocol.listener, config)
     if (address !== '' && !isLoopback(endpointOf(address).host))
-      return `${listener.addressSetting} ${address}`
+      return `${protocol.listener.addressSetting} ${address}`
+    const { brokerIP1 } = config
+    if (hasMainPort(protocol) && brokerIP1 !== '' && !isLoopback(brokerIP1)) return `brokerIP1 ${brokerIP1}`
   }
-  const { brokerIP1 } = config
-  return brokerIP1 === '' || isLoopback(brokerIP1) ? undefined : `brokerIP1 ${brokerIP1}`
+  return undefined
+}
+/** Like `openPortsOf`, for those that accept any client. Returns the first setting. */
+export function unguardedSettingOf(config: Config, list?: readonly Protocol[]): string | undefined {
+  if (config.authenticationEnabled ? config.authorizationEnabled : config.aclEnable) return undefined
+  return openPortsOf(config, list).find(([{ listener }]) => !listener.requiresLogin?.(config))?.[1]
 }
 
 /**
@@ -44,25 +81,29 @@ export function outerSettingOf(config: Config): string | undefined {
  * allowed it.
  * @throws MqError badSetting with the settings to change
  */
-export function checkBindAddress(config: Config, isInsecureOpen: boolean): void {
-  const { bindAddress, authenticationEnabled, authorizationEnabled, aclEnable } = config
-  const outer = outerSettingOf(config)
-  const isGuarded = authenticationEnabled ? authorizationEnabled : aclEnable
-  const isOpen = isOpenToOthers(config)
-  if (isOpen && !isInsecureOpen && !isGuarded) {
-    const place = isLoopback(bindAddress) ? outer : `bindAddress ${bindAddress}`
+export function checkBindAddress(
+  config: Config,
+  isInsecureOpen: boolean,
+  list: readonly Protocol[] = protocols,
+): void {
+  const place = isInsecureOpen ? undefined : unguardedSettingOf(config, list)
+  if (place !== undefined)
     throw new MqError(
       'badSetting',
       `${place} can be reached from other machines, and authentication is off: anyone who can connect could read, write and ` +
         'delete messages. Set authenticationEnabled and authorizationEnabled, or add --insecure-open to allow it',
     )
-  }
-  if (!isOpen && outer !== undefined) {
-    throw new MqError(
-      'badSetting',
-      `clients would connect to ${outer}, but bindAddress ${bindAddress} can only be reached from this machine. ` +
-        'Set bindAddress too',
-    )
+  for (const protocol of config.proxyProtocolAddresses === '' ? list : []) {
+    const [outer, { addressSetting, host }] = [
+      outerSettingOf(config, [protocol]),
+      bindingOf(protocol, config),
+    ]
+    if (outer !== undefined)
+      throw new MqError(
+        'badSetting',
+        `clients would connect to ${outer}, but ${addressSetting} ${host} can only be reached from this machine. ` +
+          `Set ${addressSetting} too`,
+      )
   }
 }
 

@@ -2,7 +2,6 @@ import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { protocols } from '../protocols.ts'
 import { flagName } from './config.ts'
-import type { SettingName } from './settings.ts'
 
 /** Programs that listen on a port by default or by convention. */
 const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
@@ -18,7 +17,7 @@ export interface PortUse {
   /** Name of a setting, or `port` for the flag of `ternmq dashboard` and `ternmq mcp`. */
   readonly setting: string
   /** Default: bindAddress. */
-  readonly addressSetting?: SettingName
+  readonly addressSetting?: string
 }
 
 /**

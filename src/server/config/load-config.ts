@@ -4,7 +4,7 @@ import type { Protocol } from '../../gateways/contract/protocol.ts'
 import { checkMetricsTarget } from '../../monitoring/metrics-settings.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
 import { protocols as builtIn } from '../protocols.ts'
-import { checkBindAddress, isOpenToOthers, warnOfOpenProxyRange } from './addresses.ts'
+import { checkBindAddress, openPortsOf, warnOfOpenProxyRange } from './addresses.ts'
 import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.ts'
 import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
@@ -92,9 +92,9 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const { config, sources } = readConfig({ ...given, runTime, paths }, host.log)
   warnAboutNamesrv(line, config.namesrvAddr, file.namesrvAddr, host.log)
   const isSet = (name: string): boolean => isSettingName(name, table) && sources.get(name) !== 'default'
-  checkBindAddress(config, line.isInsecureOpen)
   // in place, because each copy of so many settings slows the start
   checkPorts(protocols, Object.assign(config, portDefaultsOf(protocols, config, isSet, isTemporary)), isSet)
+  checkBindAddress(config, line.isInsecureOpen, protocols)
   checkMetricsTarget(config)
   checkTierSettings(config)
   warnOfOpenProxyRange(config, host.log)
@@ -129,7 +129,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
 }
 
 function mayCreateTopics(config: Config, isSet: boolean, log: Logger): boolean {
-  const isOpen = isOpenToOthers(config)
+  const isOpen = openPortsOf(config).length > 0
   const mayCreate = config.autoCreateTopicEnable && (!isOpen || isSet)
   if (isOpen && !mayCreate)
     log.info({}, 'autoCreateTopicEnable is off because other machines can reach the broker')

@@ -16,7 +16,12 @@ import { HOST } from '../../base/written/address.ts'
 import { BROKER_NAME_RULE } from '../../broker/broker-name.ts'
 import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
-import type { Protocol, SettingTable } from '../../gateways/contract/protocol.ts'
+import {
+  bindSettingOf,
+  hasMainPort,
+  type Protocol,
+  type SettingTable,
+} from '../../gateways/contract/protocol.ts'
 import { metricsSettings } from '../../monitoring/metrics-settings.ts'
 import { trendSettings } from '../../monitoring/trends/trend-settings.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
@@ -95,6 +100,7 @@ export const settings = {
     'address to listen on. Addresses other than loopback require authentication or --insecure-open',
     address,
   ),
+  ...bindSettings(protocols),
   protocols: protocolChoice(protocols),
   ...protocolSettings((name) => listenerNames.includes(name)),
   brokerIP1: text(
@@ -708,7 +714,7 @@ export const securityNames: readonly SettingName[] = [
  * @throws MqError internal if two settings have one name
  */
 export function settingsWith(list: readonly Protocol[]): SettingTable {
-  const table: Record<string, SettingTable[string]> = { ...settings }
+  const table: Record<string, SettingTable[string]> = { ...settings, ...bindSettings(list) }
   for (const protocol of list)
     for (const [each, setting] of Object.entries(protocol.settings)) {
       table[each] ??= setting
@@ -729,6 +735,12 @@ export function isSettingName(name: string, table: SettingTable = settings): nam
 /** A setting by name, without its type. */
 export function settingOf(name: SettingName, table: SettingTable = settings): Setting<unknown> {
   return table[name] as Setting<unknown>
+}
+
+function bindSettings(list: readonly Protocol[]): object {
+  const own = list.filter((protocol) => !hasMainPort(protocol))
+  const about = ({ clients }: Protocol): string => `address of the ports for ${clients}. Empty: bindAddress`
+  return Object.fromEntries(own.map((each) => [bindSettingOf(each), text('', about(each), address)]))
 }
 
 function protocolSettings(isWanted: (name: string) => boolean): object {

@@ -1,6 +1,6 @@
 import { ownAddressOf } from '../../cluster/raft/member-mesh.ts'
 import { listenerValues, type NamedPort, namedPorts } from '../../gateways/contract/protocol.ts'
-import { isOpenToOthers, outerSettingOf } from '../config/addresses.ts'
+import { openPortsOf, outerSettingOf, unguardedSettingOf } from '../config/addresses.ts'
 import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
@@ -17,21 +17,22 @@ export function checkReach(
   isNamesrv: boolean,
 ): void {
   const open = isNamesrv ? OPEN : `${OPEN}. ${NO_NEW_TOPICS}`
-  const { aclEnable, authorizationEnabled, bindAddress } = values
+  const places = new Set(openPortsOf(values).map(([, place]) => place.replace(/^bindAddress /, '')))
+  const unguarded = unguardedSettingOf(values)?.replace(/^bindAddress /, '')
   if (sources.get('bindAddress') === 'flag')
     report(
       'network',
-      `${outerSettingOf(values)?.replace(' ', ' is ')}, but TernMQ listens on this machine only, so the start is refused`,
+      `${outerSettingOf({ ...values, bindAddress: '127.0.0.1' })?.replace(' ', ' is ')}, but TernMQ listens on this machine only, so the start is refused`,
       open,
     )
-  else if (!isOpenToOthers(values))
+  else if (places.size === 0)
     report('network', `only this machine can connect, unlike with RocketMQ. For other machines, ${open}`)
-  else if (aclEnable || authorizationEnabled)
-    report('network', `listens on ${bindAddress}, with authentication`)
+  else if (unguarded === undefined)
+    report('network', `listens on ${[...places].join(' and ')}, with authentication`)
   else
     report(
       'network',
-      `${bindAddress} can be reached from other machines without authentication, so the start is refused`,
+      `${unguarded} can be reached from other machines without authentication, so the start is refused`,
       'set authenticationEnabled and authorizationEnabled, or start with --insecure-open',
     )
 }

@@ -2,6 +2,7 @@ import { hostname } from 'node:os'
 import { basename } from 'node:path'
 import type { Host } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
+import { bindSettingOf } from '../../gateways/contract/protocol.ts'
 import { isNamesrvSetting } from '../../nameserver/namesrv-config.ts'
 import { readConfig } from '../config/config.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
@@ -75,7 +76,9 @@ export async function checkSettings(
   reportIgnored(examination, written, unknown)
   const isNamesrvOnly = isOfNamesrv(file, written)
   const { bindAddress, brokerIP1 = '', proxyProtocolAddresses, storePathRootDir } = written.texts
-  const addresses = protocols.map(({ listener }) => written.texts[listener.addressSetting ?? ''])
+  const addresses = protocols
+    .filter((protocol) => !written.texts[bindSettingOf(protocol)])
+    .map(({ listener }) => written.texts[listener.addressSetting ?? ''])
   const flags = {
     ...(storePathRootDir === undefined && !isNamesrvOnly && { storePathRootDir: `${homeDir()}/store` }),
     // reported with the network

@@ -1,10 +1,10 @@
 import { MqError } from '../../base/errors.ts'
 import type { Connection, Host, Listener, Net, ServerTls, TlsCredentials } from '../../base/host.ts'
 import type { ListenRequest, Sockets } from '../../gateways/contract/port.ts'
-import { hasMainPort } from '../../gateways/contract/protocol.ts'
+import { hasMainPort, type Protocol } from '../../gateways/contract/protocol.ts'
 import { OwnCertificate } from '../../security/own-certificate.ts'
 import { securedNet } from '../../security/secured-net.ts'
-import { advertisedHost, directHostOf } from '../config/addresses.ts'
+import { advertisedHost, bindingOf, configFor, directHostOf } from '../config/addresses.ts'
 import { flagName } from '../config/config.ts'
 import { listenFor } from '../config/listening.ts'
 import { otherUseOf } from '../config/ports.ts'
@@ -28,12 +28,13 @@ export class ClientSockets implements Sockets {
     return this.#config.bindAddress
   }
 
-  clientsHost(): string {
-    return advertisedHost(this.#config)
+  clientsHost(protocol: Protocol): string {
+    return advertisedHost(configFor(protocol, this.#config))
   }
 
-  directHost(): string {
-    return this.#config.advertisedAddress === '' ? this.clientsHost() : directHostOf(this.#config)
+  directHost(protocol: Protocol): string {
+    const config = configFor(protocol, this.#config)
+    return config.advertisedAddress === '' ? advertisedHost(config) : directHostOf(config)
   }
 
   async listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener> {
@@ -46,8 +47,11 @@ export class ClientSockets implements Sockets {
       )
     const { defaultTls } = protocol.listener
     const net = this.#netOf(request)
-    const at = { host: this.bindAddress, port }
-    const listener = await listenFor(request, at, () => net.listen(at, accept, 'clients'))
+    const { addressSetting, host } = bindingOf(protocol, this.#config)
+    const at = { host, port }
+    const listener = await listenFor({ ...request, addressSetting }, at, () =>
+      net.listen(at, accept, 'clients'),
+    )
     const close = async (): Promise<void> => {
       await listener.close()
       await this.#certificate?.saved
