@@ -16,8 +16,8 @@ export interface MosquittoOptions {
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Lines for the end of mosquitto.conf, such as those of a bridge. */
   readonly lines?: readonly string[]
-  /** Paths of PEM files. They open `tlsPort`. */
-  readonly tls?: { readonly cert: string; readonly key: string }
+  /** Paths of PEM files, which open `tlsPort`, and further lines for that listener. */
+  readonly tls?: { readonly cert: string; readonly key: string; readonly lines?: readonly string[] }
   /** Directory for data and the log. Default: a temporary one. */
   readonly dir?: string
 }
@@ -85,6 +85,7 @@ export class Mosquitto {
     const all = [
       ...Object.entries(general).map(([name, value]) => `${name} ${value}`),
       ...(tls ? [`listener ${this.tlsPort} 127.0.0.1`, `certfile ${tls.cert}`, `keyfile ${tls.key}`] : []),
+      ...(tls?.lines ?? []),
       `listener ${this.port} 127.0.0.1`,
       ...lines,
     ]

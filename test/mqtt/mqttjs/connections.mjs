@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { generate } from 'mqtt-packet'
 import { fields } from './device.mjs'
 import { atLevels, PERSISTENT } from './scene.mjs'
 
@@ -31,6 +32,28 @@ export const connectionChecks = {
     const second = await s.connect({ ...PERSISTENT, will: willOf('stays away', 1) })
     second.drop()
     await watcher.gets(['stays away'])
+  },
+
+  async 'flags-3'(s) {
+    s.level = 3
+    const connect = generate({ cmd: 'connect', protocolId: 'MQIsdp', protocolVersion: 3, clientId: s.name })
+    const wire = await s.wire({}, connect.fill(0x1b, 0, 1))
+    assert.equal(wire.connack.returnCode, 0)
+    wire.socket.write(Buffer.of(0x60, 2, 0, 1))
+    await wire.next('pubcomp')
+  },
+
+  async 'flags-4'(s) {
+    s.level = 4
+    const connect = generate({ cmd: 'connect', clientId: s.name })
+    await assert.rejects(s.wire({}, connect.fill(0x12, 0, 1)), { actual: 'close' })
+  },
+
+  async 'emqx-prefixes'(s) {
+    const [queue, delayed] = [`$queue/${s.topic('a')}`, `$delayed/1/${s.topic('a')}`]
+    const device = await s.subscriber([queue, delayed])
+    for (const topic of ['a', queue, delayed]) await device.publish(topic, topic)
+    await device.gets([queue, delayed])
   },
 
   ...atLevels([3, 4, 5], {

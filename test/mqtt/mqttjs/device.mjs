@@ -23,7 +23,8 @@ export class Device {
   }
 
   async connected() {
-    this.connack = (await once(this.client, 'connect'))[0]
+    const refused = this.closed.then(() => assert.fail('the connection was closed before CONNACK'))
+    this.connack = (await Promise.race([once(this.client, 'connect'), refused]))[0]
     this.client.stream.setNoDelay?.(true)
     return this
   }

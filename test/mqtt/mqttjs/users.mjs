@@ -36,6 +36,50 @@ export async function userFiles(dir) {
   }
 }
 
+/** An ACL file without a password file. */
+export async function namesOnly(dir) {
+  const acl = join(dir, 'acl')
+  await writeFile(acl, ACL)
+  return { ternmq: { mqttAclFile: acl, mqttTrustUserNames: true }, mosquitto: { acl_file: acl } }
+}
+
+export const nameChecks = atLevels([4, 5], {
+  async names(s) {
+    const [lamp, anonymous] = [await s.subscriber('#', { username: 'lamp' }), await s.subscriber('#')]
+    const service = await s.connect({ username: 'service', password: 'any' })
+    for (const topic of ['users/other', 'users/lamp/state', 'news/public'])
+      await service.publish(topic, topic)
+    await lamp.gets(['users/lamp/state', 'news/public'])
+    await anonymous.gets([])
+  },
+})
+
+export const reloadChecks = {
+  async sighup(s) {
+    const { dir, hangUp } = s.broker
+    const passwd = (flag, ...words) =>
+      runTool(mosquittoTool('passwd'), [flag, join(dir, 'passwords'), ...words], dir)
+    const added = as('added')
+    await passwd('-b', added.username, added.password)
+    await hangUp('mqttPasswordFile imported')
+    const [removed, lamp] = [await s.connect(added), await s.subscriber('#', as('lamp'))]
+
+    await passwd('-D', added.username)
+    await writeFile(join(dir, 'acl'), ACL.replace('read +/news/#', 'read +/weather/#'))
+    await hangUp('mqttPasswordFile imported')
+    await assert.rejects(s.connect(added), { code: 0x87 })
+    await removed.closed
+    // the other users keep their connections and subscriptions, with the new rules
+    const service = await s.connect(as('service'))
+    for (const topic of ['news/public', 'weather/today']) await service.publish(topic, topic)
+    await lamp.gets(['weather/today'])
+
+    await passwd('-b', added.username, added.password)
+    await hangUp('mqttPasswordFile imported')
+    await s.connect(added)
+  },
+}
+
 export const userChecks = atLevels([4, 5], {
   async login(s) {
     for (const login of [{}, as('nobody'), { ...as('lamp'), password: 'wrong' }])

@@ -18,6 +18,7 @@ const starts = { ternmq: startTernmq, mosquitto: startMosquitto }
  *     ca                      path of the certificate that has signed the one for `localhost`
  *     dir                     the suite's folder
  *     killAndStart()          a restart of the broker or the group's leader, with the same ports and data
+ *     hangUp(text)            sends SIGHUP to each member, and waits for the reload, which TernMQ logs with this text
  *     traits                  its values in differences.mjs
  *     env                     environment variables for the test programs
  * @param setup gets the folder, and returns the settings of both brokers
@@ -54,19 +55,32 @@ async function startTernmq(t, options) {
     await leader.start()
     await cluster?.settled()
   }
-  return { port: ports.broker, tlsPort: ports.broker, wsPort: ports.broker, killAndStart }
+  const hangUp = async (text) => {
+    const leader = (await cluster?.leader()) ?? server
+    await signalled(leader.process, text, new Set([leader.process, server.process]))
+  }
+  return { port: ports.broker, tlsPort: ports.broker, wsPort: ports.broker, killAndStart, hangUp }
 }
 
-async function startMosquitto(t, { dir, settings }) {
+async function startMosquitto(t, { dir, settings: { tlsLines, ...settings } = {} }) {
   const server = await Mosquitto.start(t, {
     dir,
-    tls: { cert: tlsServer.tlsServerCertPath, key: tlsServer.tlsServerKeyPath },
+    tls: { cert: tlsServer.tlsServerCertPath, key: tlsServer.tlsServerKeyPath, lines: tlsLines },
     // by default, Mosquitto drops what exceeds 1,000 messages per client, also retained ones
     settings: { persistence: true, max_queued_messages: 100_000, sys_interval: 1, ...settings },
   })
   // kill -9 would lose all changes since the last periodic save
   const killAndStart = () => server.stop().then(() => server.start())
-  return { ...server, wsPort: await relayWebSocket(t, server.port), killAndStart }
+  const hangUp = () => signalled(server.process, 'Reloading config.')
+  return { ...server, wsPort: await relayWebSocket(t, server.port), killAndStart, hangUp }
+}
+
+/** Sends SIGHUP to `all`, and waits until `server` has logged a text once more. */
+async function signalled(server, text, all = [server]) {
+  const count = () => server.stdout.split(text).length
+  const before = count()
+  for (const each of all) each.signal('SIGHUP')
+  await server.reached(() => count() > before, `logging "${text}"`)
 }
 
 /** Mosquitto from conda-forge has no WebSocket. @returns the port of a relay to `port` */
