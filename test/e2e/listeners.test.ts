@@ -113,7 +113,10 @@ it('SIGHUP imports the password file into several groups, also an earlier conten
   write('ann')
   const settings = { listenPort: 0, httpPort: 0, grpcServerPort: 0, mqttListenPort: 0, mqttPasswordFile }
   const broker = await BrokerProcess.create(t, { settings, args: ['--shards', '2'] })
-  const { mqttAddresses } = await broker.start()
+  const server = broker.spawn()
+  // only the supervisor has a NameServer
+  const { mqttAddresses } = await server.logged('ready', 'namesrv')
+  const importCount = (): number => server.stdout.split(/mqttPasswordFile (?:is )?imported/).length
   const logsIn = (username: string): Promise<boolean> =>
     connectAsync(`mqtt://${mqttAddresses}`, { username, password: 'secret', reconnectPeriod: 0 }).then(
       (client) => client.endAsync().then(() => true),
@@ -121,8 +124,10 @@ it('SIGHUP imports the password file into several groups, also an earlier conten
     )
   for (const users of [['ann', 'bob'], ['ann'], ['ann', 'bob']]) {
     write(...users)
-    broker.process.signal('SIGHUP')
-    await eventually(async () => (await logsIn('bob')) === users.includes('bob') && (await logsIn('ann')))
+    const before = importCount()
+    server.signal('SIGHUP')
+    await server.reached(() => importCount() >= before + 2, 'importing at both groups')
+    assert.deepEqual([await logsIn('ann'), await logsIn('bob')], [true, users.includes('bob')])
   }
   await broker.stop()
   assert.doesNotMatch(broker.process.stdout, /has failed/)
