@@ -85,6 +85,26 @@ def producer_defaults(clients):
 
 
 @check
+def invalid_records(clients):
+    """In a pattern, k is a record without a key, t one with a time in 1970, b both, and a dot a valid one."""
+    settings = {'cleanup.policy': 'compact', 'compression.type': 'lz4', 'message.timestamp.before.max.ms': '3600000'}
+    topic = clients.topic(config=settings)
+    letters = {'_INVALID_DIFFERENT_RECORD': '.', 'INVALID_RECORD': 'R', 'INVALID_TIMESTAMP': 'T'}
+    # if only one record is named, librdkafka gives its error to all
+    cases = {'.k..': 'RRRR', 't...': 'TTTT', '...b': 'RRRR', 'k.k.': 'R.R.', '.t.t': '.R.R', '.kt.': '.RR.'}
+    for codec in 'none', 'gzip':
+        producer = clients.producer({'compression.type': codec, 'linger.ms': 60_000, 'batch.num.messages': 4})
+        send(producer, topic, [{'key': 'k', 'value': b'valid'}] * 4)
+        for pattern, expected in cases.items():
+            errors = []
+            for kind in pattern:
+                record = {'key': None if kind in 'kb' else 'k', 'timestamp': 1 if kind in 'tb' else 0}
+                producer.produce(topic, FILLER, partition=0, on_delivery=lambda error, _: errors.append(error), **record)
+            equal(0, producer.flush(SECONDS_MAX))
+            equal(expected, ''.join(letters.get(error.name(), error.name()) for error in errors))
+
+
+@check
 def idempotent(clients):
     exchange(clients, {'enable.idempotence': True, 'batch.num.messages': 10})
 

@@ -118,7 +118,10 @@ export class BatchAppender {
     const batch = this.#present()
     const walk = this.#walk
     for (let steps = 0; steps < stepsMax; steps += stepsOf(1, walk.bytes)) {
-      if (!walk.next()) return this.#checkSize()
+      if (!walk.next()) {
+        this.#check.end()
+        return this.#checkSize()
+      }
       this.#check.add(walk, batch)
       if (this.#isIndexed) this.#sender.addKeys(walk)
     }

@@ -7,10 +7,20 @@ import { STORED_BODY_BYTES_MAX } from '../../../protocol/model/body-limits.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { NO_TIME, TIME_MS_MAX, TIME_MS_MIN } from '../records/record-time.ts'
 import { Refusal } from '../refusal.ts'
-import type { AdmittedBatch } from './sent-batch.ts'
+import { type AdmittedBatch, RECORD_ERRORS_MAX, type RecordError } from './sent-batch.ts'
 
 /** Times before 1970. Older programs return them as `NO_TIME`. */
 export const EARLY_TIMES: Feature = { name: 'early-times', level: 4 }
+
+/** The refusal of a batch because of single records. */
+export class InvalidRecords extends Refusal {
+  readonly errors: readonly RecordError[]
+
+  constructor(code: number, errors: readonly RecordError[]) {
+    super(code, errors[0]?.message ?? '')
+    this.errors = errors
+  }
+}
 
 /** Compares the records of a batch with the rules of their topic, and measures them. One instance is reused. */
 export class RecordCheck {
@@ -22,6 +32,8 @@ export class RecordCheck {
   hasEarlyTime = false
   readonly #broker: Broker
   #nowMs = 0
+  #errors: RecordError[] | undefined
+  #hasTimeError = false
 
   constructor(broker: Broker) {
     this.#broker = broker
@@ -32,15 +44,16 @@ export class RecordCheck {
     this.largestBytesMax = 0
     this.latestMs = TIME_MS_MIN
     this.hasEarlyTime = false
+    this.#errors = undefined
+    this.#hasTimeError = false
     this.#nowMs = this.#broker.host.clock.nowMs()
   }
 
-  /** @throws Refusal INVALID_RECORD, INVALID_TIMESTAMP, MESSAGE_TOO_LARGE */
+  /** @throws Refusal MESSAGE_TOO_LARGE, after which Java's client splits the batch; as `end` */
   add(record: RecordWalk, { header, policy }: AdmittedBatch): void {
     const { bytes, index } = record
-    if (!policy.hasAppendTime) this.#addTime(index, header.baseTimeMs + record.timeDelta, policy)
-    if (record.keyBytes < 0 && policy.isCompacted)
-      throw new Refusal(ErrorCode.INVALID_RECORD, `record ${index} has no key, but the topic is compacted`)
+    if (record.keyBytes < 0 && policy.isCompacted) this.#note(index, 'has no key, but the topic is compacted')
+    else if (!policy.hasAppendTime) this.#addTime(index, header.baseTimeMs + record.timeDelta, policy)
     const storedBytes = storedBytesMax(record)
     if (storedBytes > STORED_BODY_BYTES_MAX && bytes > this.#broker.settings.maxMessageSize)
       throw new Refusal(
@@ -51,30 +64,38 @@ export class RecordCheck {
     if (storedBytes > this.largestBytesMax) this.largestBytesMax = storedBytes
   }
 
+  /** @throws InvalidRecords. As in Kafka, an invalid time decides the code */
+  end(): void {
+    const errors = this.#errors
+    this.#errors = undefined
+    if (errors)
+      throw new InvalidRecords(ErrorCode[this.#hasTimeError ? 'INVALID_TIMESTAMP' : 'INVALID_RECORD'], errors)
+  }
+
   #addTime(index: number, timeMs: number, policy: TopicPolicy): void {
-    checkTimeLimits(index, timeMs, policy, this.#nowMs)
     if (timeMs > this.latestMs) this.latestMs = timeMs
-    if (timeMs >= NO_TIME) return
-    if (!this.#broker.store.features.allows(EARLY_TIMES))
-      throw new Refusal(
-        ErrorCode.INVALID_TIMESTAMP,
-        `record ${index} has a time before 1970, which needs feature level ${EARLY_TIMES.level}. Run: ternmq cluster upgrade`,
-      )
-    this.hasEarlyTime = true
+    let problem = timeProblemOf(timeMs, policy, this.#nowMs)
+    if (timeMs < NO_TIME) {
+      this.hasEarlyTime = true
+      if (!this.#broker.store.features.allows(EARLY_TIMES))
+        problem ??= `has a time before 1970, which needs feature level ${EARLY_TIMES.level}. Run: ternmq cluster upgrade`
+    }
+    if (problem === undefined) return
+    this.#hasTimeError = true
+    this.#note(index, problem)
+  }
+
+  #note(batchIndex: number, problem: string): void {
+    this.#errors ??= []
+    if (this.#errors.push({ batchIndex, message: `record ${batchIndex} ${problem}` }) === RECORD_ERRORS_MAX)
+      this.end()
   }
 }
 
-/** @throws Refusal INVALID_TIMESTAMP */
-function checkTimeLimits(index: number, timeMs: number, policy: TopicPolicy, nowMs: number): void {
+function timeProblemOf(timeMs: number, policy: TopicPolicy, nowMs: number): string | undefined {
   if (timeMs < TIME_MS_MIN || timeMs > TIME_MS_MAX)
-    throw new Refusal(
-      ErrorCode.INVALID_TIMESTAMP,
-      `record ${index} has the time ${timeMs}. Give it milliseconds since 1970`,
-    )
+    return `has the time ${timeMs}. Give it milliseconds since 1970`
   const isOutside = nowMs - timeMs > policy.pastMsMax || timeMs - nowMs > policy.futureMsMax
-  if (isOutside && timeMs !== NO_TIME)
-    throw new Refusal(
-      ErrorCode.INVALID_TIMESTAMP,
-      `record ${index} has the time ${timeMs}, further from ${nowMs} than message.timestamp.${timeMs < nowMs ? 'before' : 'after'}.max.ms allows`,
-    )
+  if (!isOutside || timeMs === NO_TIME) return undefined
+  return `has the time ${timeMs}, further from ${nowMs} than message.timestamp.${timeMs < nowMs ? 'before' : 'after'}.max.ms allows`
 }

@@ -8,8 +8,9 @@ import { admitted } from './admission.ts'
 import type { BatchStore } from './batch-store.ts'
 import type { FirstBatches } from './first-batches.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
+import { InvalidRecords } from './record-check.ts'
 import type { SendQuota } from './send-quota.ts'
-import { type AdmittedBatch, type BatchOwner, SentBatch } from './sent-batch.ts'
+import { type AdmittedBatch, type BatchOwner, RECORD_ERRORS_MAX, SentBatch } from './sent-batch.ts'
 import type { SequenceGaps } from './sequence-gaps.ts'
 
 /** After so many steps, the other batches of a request continue in later turns. See `stepsOf`. */
@@ -58,6 +59,7 @@ export class RunningProduce implements BatchOwner {
   #large: AdmittedBatch | undefined
   /** Number of batches without a result, and one more until all are appended. */
   #openCount = 1
+  #recordErrorCount = 0
 
   constructor(
     parts: ProduceParts,
@@ -229,6 +231,10 @@ export class RunningProduce implements BatchOwner {
         { topic: sent.topicName, reason: fields.errorMessage },
         'refused a batch of a Kafka client as too large',
       )
+    if (error instanceof InvalidRecords) {
+      sent.recordErrors = error.errors.slice(0, Math.max(RECORD_ERRORS_MAX - this.#recordErrorCount, 1))
+      this.#recordErrorCount += sent.recordErrors.length
+    }
     this.#parts.firstBatches.refused(sent)
     sent.refuse(fields)
   }

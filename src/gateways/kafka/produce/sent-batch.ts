@@ -13,12 +13,22 @@ import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
 /** A longer name of a topic is invalid. */
 export const NAME_LENGTH_MAX = 255
 
+/** A response names so many invalid records, and then the first of each further batch. */
+export const RECORD_ERRORS_MAX = 10_000
+
+const NO_ERRORS: readonly RecordError[] = []
 const NONE: Buffer = Buffer.alloc(0)
 
 const PROBLEMS: Readonly<Record<Exclude<AppendOutcome, 'stored'>, string>> = {
   flushTimeout: 'the batch is written, but the disk has not confirmed it in time',
   replicaTimeout: 'the batch is stored, but too few replicas have copied it in time',
   notWritable: 'the batch could not be written',
+}
+
+/** An invalid record of a refused batch (KIP-467). Clients report another error for the other records. */
+export interface RecordError {
+  readonly batchIndex: number
+  readonly message: string
 }
 
 /** The request of a batch. */
@@ -38,6 +48,7 @@ export class SentBatch implements AppendWaiter {
   readonly index: number
   errorCode: number = ErrorCode.NONE
   errorMessage: string | null = null
+  recordErrors = NO_ERRORS
   baseOffset = -1
   logAppendTimeMs = -1
   logStartOffset = -1

@@ -6,8 +6,9 @@ import type { PartSink } from '../kafka-connection.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
 import { type Arrival, type ProduceParts, RunningProduce } from './running-produce.ts'
+import { RECORD_ERRORS_MAX } from './sent-batch.ts'
 
-/** Estimated memory of a topic or partition of the response. */
+/** Estimated memory of a topic, partition or invalid record of the response. */
 const ITEM_BYTES = 128
 
 /** Later errors have only their codes. */
@@ -45,6 +46,7 @@ export class StreamedProduce implements PartSink {
   #heldBytes = 0
   #throttleTimeMs = 0
   #errorCount = 0
+  #recordErrorCount = 0
   #hasTimedOut = false
   #firstError: Refusal | undefined
 
@@ -119,12 +121,20 @@ export class StreamedProduce implements PartSink {
   /** Copies a result, which refers to the bytes of its batch. */
   #kept(
     index: number,
-    { baseOffset, errorCode, errorMessage, logAppendTimeMs, logStartOffset }: Result,
+    { baseOffset, errorCode, errorMessage, logAppendTimeMs, logStartOffset, recordErrors: all = [] }: Result,
   ): Result {
     if (!errorCode) return { index, baseOffset, logAppendTimeMs, logStartOffset }
     this.#hasTimedOut ||= TIMEOUTS.has(errorCode)
     this.#firstError ??= new Refusal(errorCode, errorMessage ?? '')
-    return { index, errorCode, errorMessage: ++this.#errorCount > ERROR_TEXTS_MAX ? null : errorMessage }
+    const recordErrors = all.slice(0, Math.max(RECORD_ERRORS_MAX - this.#recordErrorCount, 1))
+    this.#recordErrorCount += recordErrors.length
+    this.#hold(ITEM_BYTES * recordErrors.length)
+    return {
+      index,
+      errorCode,
+      recordErrors,
+      errorMessage: ++this.#errorCount > ERROR_TEXTS_MAX ? null : errorMessage,
+    }
   }
 
   #hold(bytes: number): void {

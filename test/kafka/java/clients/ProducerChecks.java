@@ -19,7 +19,10 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
+import java.util.TreeMap;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 
 /** What a producer sends comes back unchanged, at the offsets that it was told. */
@@ -37,6 +40,8 @@ final class ProducerChecks {
                 together("headers", ProducerChecks::headers),
                 together("timestamps", ProducerChecks::timestamps),
                 together("large-records", ProducerChecks::large),
+                together("invalid-records", ProducerChecks::invalidRecords),
+                together("invalid-records-in-large-request", ProducerChecks::invalidInLargeRequest),
                 together("new-topic", ProducerChecks::newTopic));
     }
 
@@ -127,6 +132,59 @@ final class ProducerChecks {
         Expect.equal("offset after the refusal", 0L, stored.offset());
         var value = take(context.byteReader(partition), 1).get(0).value();
         Expect.that(Arrays.equals(random(1_000_000), value), () -> "the value differs");
+    }
+
+    /** In a pattern, k is a record without a key, t one with a time in 1970, b both, and a dot a valid one. */
+    private static void invalidRecords(Context context) throws Exception {
+        context.topic(1, "cleanup.policy=compact", "compression.type=lz4", "message.timestamp.before.max.ms=3600000");
+        var large = ".".repeat(18_000) + "k.";
+        var cases = Map.of(
+                ".k..", ".R..", "t...", "T...", "k.k.", "R.R.", ".t.t", ".R.R", ".kt.", ".RR.", "...b", "...R",
+                large, large.replace('k', 'R'));
+        var letters = Map.of("KafkaException", ".", "InvalidRecordException", "R", "InvalidTimestampException", "T");
+        for (var codec : List.of("none", "gzip", "lz4")) {
+            var producer = context.byteProducer("compression.type=" + codec, "linger.ms=60000", "batch.size=900000");
+            for (var each : cases.entrySet()) {
+                var results = new ArrayList<Future<RecordMetadata>>();
+                for (var kind : each.getKey().split("")) {
+                    var time = "tb".contains(kind) ? 1 : System.currentTimeMillis();
+                    var key = "kb".contains(kind) ? null : bytes("k");
+                    results.add(producer.send(new ProducerRecord<>(context.name, 0, time, key, bytes("v"))));
+                }
+                producer.flush();
+                var errors = new StringBuilder();
+                for (var result : results) errors.append(letters.getOrDefault(errorOf(result), errorOf(result)));
+                Expect.equal("errors with " + codec, each.getValue(), errors.toString());
+            }
+            producer.send(record(context, bytes("k"), bytes("valid")));
+            producer.close();
+        }
+        expect(context.reader(new TopicPartition(context.name, 0)), "valid", "valid", "valid");
+    }
+
+    /** The request has 18 MB, so TernMQ reads it in parts. */
+    private static void invalidInLargeRequest(Context context) throws Exception {
+        context.topic(6, "cleanup.policy=compact", "max.message.bytes=4000000");
+        var producer = context.byteProducer(
+                "linger.ms=60000", "batch.size=3100000", "max.request.size=30000000", "buffer.memory=40000000");
+        var results = new ArrayList<Future<RecordMetadata>>();
+        for (int at = 0; at < 12; at++) {
+            var key = at == 3 ? null : bytes("k");
+            results.add(producer.send(new ProducerRecord<>(context.name, at / 2, key, new byte[1_500_000])));
+        }
+        producer.flush();
+        var errors = new TreeMap<Integer, String>();
+        for (int at = 0; at < 12; at++) if (!errorOf(results.get(at)).isEmpty()) errors.put(at, errorOf(results.get(at)));
+        Expect.equal("errors", Map.of(2, "KafkaException", 3, "InvalidRecordException"), errors);
+    }
+
+    private static String errorOf(Future<RecordMetadata> result) throws InterruptedException {
+        try {
+            result.get();
+            return "";
+        } catch (ExecutionException failure) {
+            return failure.getCause().getClass().getSimpleName();
+        }
     }
 
     private static void newTopic(Context context) throws Exception {
