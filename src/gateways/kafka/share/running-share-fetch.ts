@@ -193,7 +193,9 @@ export class RunningShareFetch {
 
   /** The partitions with available records. None while these are too few for `minBytes`, by an estimate. */
   #readyOf(sources: readonly (Source & Place)[], isLast: boolean): (Source & Place)[] {
-    const { maxRecords, minBytes } = this.#request
+    const { maxBytes, maxRecords, minBytes } = this.#request
+    // as in Kafka, only a positive limit may be exceeded by the first batch
+    if (maxBytes <= 0) return []
     let [count, bytes] = [0, 0]
     const ready = sources.filter((source) => {
       try {

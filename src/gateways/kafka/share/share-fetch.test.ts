@@ -47,6 +47,13 @@ function offsetOf({ test }: TestKafka): number | undefined {
 }
 
 describe('a share fetch', () => {
+  it('acquires nothing with a limit of 0 bytes, and one batch with a limit of 1', async (t) => {
+    const [kafka, ann] = await opened(t, 'whole')
+    await produce(kafka, 2, 2)
+    assert.equal(await ann.fetch({ maxBytes: 0 }), '')
+    assert.equal(await ann.fetch({ maxBytes: 1 }), '0-1x1')
+  })
+
   itInBothForms('gives each record to one member, and released ones first', async (t, form) => {
     const [kafka, ann, bob] = await opened(t, form)
     await produce(kafka, 10, 10)

@@ -50,6 +50,7 @@ public final class ShareChecks {
                 together("share-work", ShareChecks::work),
                 together("share-verdicts", ShareChecks::verdicts),
                 together("share-record-limit", ShareChecks::recordLimit),
+                together("share-no-bytes", ShareChecks::noBytes),
                 together("share-renew", ShareChecks::renew),
                 together("share-close", ShareChecks::close),
                 together("share-gaps", ShareChecks::gaps),
@@ -86,6 +87,19 @@ public final class ShareChecks {
         expect(member, AcknowledgeType::valueOf, "ACCEPT:1", "REJECT:1", "RELEASE:1", "RELEASE:2", "RELEASE:3");
         send(producer, partition, "next");
         expect(member, value -> ACCEPT, "next:1");
+    }
+
+    private static void noBytes(Context context) throws Exception {
+        send(context.producer(), start(context, 1), "v");
+        var empty = member(context, "fetch.max.bytes=0", "fetch.min.bytes=0", "fetch.max.wait.ms=50");
+        var received = new ArrayList<ConsumerRecord<String, String>>();
+        Expect.eventually("several fetches", true, () -> {
+            empty.poll(POLL).forEach(received::add);
+            return empty.metrics().values().stream()
+                    .anyMatch(each -> each.metricName().name().equals("fetch-total") && (double) each.metricValue() >= 10);
+        });
+        Expect.equal("records", List.of(), received);
+        expect(member(context, EXPLICIT, "fetch.max.bytes=1"), value -> ACCEPT, "v:1");
     }
 
     private static void recordLimit(Context context) throws Exception {
