@@ -148,6 +148,13 @@ export class Caller implements ReadPermit {
     return false
   }
 
+  /** Whether no permission is checked for it. */
+  get mayDoAll(): boolean {
+    if (!this.#control.authority) return true
+    const user = this.#currentUser()
+    return typeof user !== 'string' && (user.isSuper || user.isUnrestricted === true)
+  }
+
   /** Whether a policy denies one of the actions explicitly. */
   isDenied(access: Access): boolean {
     if (!this.#control.authority) return false

@@ -13,6 +13,7 @@ export const AclOperation = {
   DELETE: 1 << 6,
   ALTER: 1 << 7,
   DESCRIBE: 1 << 8,
+  CLUSTER_ACTION: 1 << 9,
   DESCRIBE_CONFIGS: 1 << 10,
   ALTER_CONFIGS: 1 << 11,
   IDEMPOTENT_WRITE: 1 << 12,
@@ -27,10 +28,14 @@ export function clusterAccess({ broker }: GatewayParts, anyOf: readonly Action[]
   return { resource: { type: 'Cluster', name: broker.settings.brokerClusterName }, anyOf }
 }
 
-/** Each user may read the broker's defaults, and be an idempotent producer. */
+/**
+ * Each user may read the broker's defaults, and be an idempotent producer. In Kafka, Create allows any topic whatever its
+ * own ACLs say, and ClusterAction is the right of brokers. No policy gives these, so only a caller without limits has them.
+ */
 export function clusterOperationsOf(parts: GatewayParts, caller: KafkaCaller): number {
   const granted = operationsIn(CLUSTER_OPERATIONS, (anyOf) => caller.mayDo(clusterAccess(parts, anyOf), true))
-  return granted | AclOperation.DESCRIBE_CONFIGS | AclOperation.IDEMPOTENT_WRITE
+  const unlimited = caller.connection.caller.mayDoAll ? AclOperation.CREATE | AclOperation.CLUSTER_ACTION : 0
+  return granted | unlimited | AclOperation.DESCRIBE_CONFIGS | AclOperation.IDEMPOTENT_WRITE
 }
 
 /** Kafka's operations on a kind of resource, and the actions that allow them. */

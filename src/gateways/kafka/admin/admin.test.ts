@@ -141,11 +141,11 @@ describe('admin calls', () => {
 
   it('require rights to the cluster, which DescribeCluster shows', async (t) => {
     const { add, annsClient, asAnn, kafka } = await secured(t)
-    const { ALTER, DESCRIBE } = AclOperation
+    const { ALTER, CLUSTER_ACTION, CREATE, DESCRIBE } = AclOperation
     const shown = async () =>
       (await kafka.settled(annsClient.ask(DescribeCluster, { includeOperations: true })))
         .authorizedOperations &
-      (ALTER | DESCRIBE)
+      (ALTER | CLUSTER_ACTION | CREATE | DESCRIBE)
     for (const [api, request] of READS)
       assert.equal(await asAnn(api, request), 'CLUSTER_AUTHORIZATION_FAILED')
     assert.equal(await shown(), 0)
