@@ -47,6 +47,7 @@ export const RELEASE: Release = {
     'topic-rules',
     'undecided-runs',
     'whole-batches',
+    'wide-offsets',
   ],
 }
 

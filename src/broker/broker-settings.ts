@@ -38,6 +38,8 @@ export interface BrokerSettings {
    */
   readonly autoCreatedTopicsMax: number
   readonly autoCreatedGroupsMax: number
+  /** Whether the operator has not set `autoCreatedGroupsMax`. Default: false. */
+  readonly isGroupLimitDefault?: boolean
   readonly clusterTopicEnable: boolean
   readonly brokerTopicEnable: boolean
   readonly traceTopicEnable: boolean

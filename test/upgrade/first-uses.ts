@@ -5,6 +5,7 @@ import kafkajs from 'kafkajs'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { connect as connectClient } from '#ternmq/client/index.ts'
 import { ConsumerGroupHeartbeat } from '#ternmq/gateways/kafka/consumer-groups/consumer-api.ts'
+import { OffsetCommit } from '#ternmq/gateways/kafka/groups/offset-commit.ts'
 import { ShareGroupHeartbeat } from '#ternmq/gateways/kafka/share/member-calls.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { DESTINATION_INFO } from '#ternmq/gateways/openwire/codec/commands.ts'
@@ -40,6 +41,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'undecided-runs': 12,
   'queue-rules': 12,
   'topic-rules': 12,
+  'wide-offsets': 12,
 }
 
 /** Features whose first use is in `rollbacks.ts` and `owners.ts`. */
@@ -142,6 +144,11 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
   },
   'topic-rules': (broker) =>
     new TestCli(broker).json('topic', 'create', TOPIC, '--config', 'remote.storage.enable=false'),
+  'wide-offsets': async (broker) => {
+    await produceSingly(broker, Date.now())
+    const topics = [{ name: TOPIC, partitions: [{ partition: 0, offset: 2n ** 60n }] }]
+    await withClient(broker, (client) => client.ask(OffsetCommit, { groupId: 'wide', topics }))
+  },
   'long-names': (broker) => new TestCli(broker).json('topic', 'create', 'x'.repeat(249)),
   'client-pull-quotas': (broker) =>
     new TestCli(broker).json('broker', 'set', 'quotas', 'pull client:* 1MiB/s'),

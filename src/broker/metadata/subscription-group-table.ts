@@ -83,9 +83,10 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
 
   /**
    * Returns a group. Creates it with defaults if it does not exist and that is allowed.
+   * @param use `expires`: its protocol deletes unused groups. By default, only the memory budget limits their number
    * @throws MqError groupNotExist, invalidParameter, outOfMemory
    */
-  forUse(name: string): SubscriptionGroupConfig {
+  forUse(name: string, use?: { readonly expires: boolean }): SubscriptionGroupConfig {
     const known = this.#groups.get(name)
     if (known) return known
     if (!this.mayCreate(name)) {
@@ -94,7 +95,8 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
         `subscription group ${name} does not exist, and autoCreateSubscriptionGroup is off: create the group first, with ternmq group create`,
       )
     }
-    if (this.#autoCreated.size >= this.#settings.autoCreatedGroupsMax) {
+    const isCounted = !(use?.expires && this.#settings.isGroupLimitDefault)
+    if (isCounted && this.#autoCreated.size >= this.#settings.autoCreatedGroupsMax) {
       throw new MqError(
         'groupNotExist',
         `cannot create subscription group ${name.slice(0, 300)}: clients have already created ${this.#autoCreated.size} groups (autoCreatedGroupsMax)`,
@@ -103,7 +105,7 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
     this.#memory.admit('groups', GROUP_BYTES)
     const config = subscriptionGroupConfig(name)
     this.put(config)
-    this.#autoCreated.add(name)
+    if (isCounted) this.#autoCreated.add(name)
     return config
   }
 

@@ -27,7 +27,11 @@ const ROLL_WINDOW_SEC_MIN = 2400
 
 /** The settings of the broker core. Changes at run time are visible in them, so do not copy them. */
 // biome-ignore lint/complexity/noExcessiveLinesPerFunction: one entry per setting
-export function brokerSettingsOf(config: Config, { direct, host, ip, port }: Advertised): BrokerSettings {
+export function brokerSettingsOf(
+  config: Config,
+  { direct, host, ip, port }: Advertised,
+  sources?: LiveConfig['sources'],
+): BrokerSettings {
   const [advertised, storeHost] = [
     { host, port },
     { host: ip, port },
@@ -60,6 +64,7 @@ export function brokerSettingsOf(config: Config, { direct, host, ip, port }: Adv
     defaultTopicQueueNums: config.defaultTopicQueueNums,
     autoCreatedTopicsMax: config.autoCreatedTopicsMax,
     autoCreatedGroupsMax: config.autoCreatedGroupsMax,
+    isGroupLimitDefault: sources?.get('autoCreatedGroupsMax') === 'default',
     clusterTopicEnable: config.clusterTopicEnable,
     brokerTopicEnable: config.brokerTopicEnable,
     traceTopicEnable: config.traceTopicEnable,

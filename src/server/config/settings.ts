@@ -356,7 +356,7 @@ export const settings = {
   autoCreatedGroupsMax: integer(
     10_000,
     { min: 0, max: 1_000_000 },
-    'maximum number of groups that are created by consuming, counted from the start of the broker. Deleted ones do not count',
+    'maximum number of groups that are created by consuming, counted from the start of the broker. Deleted ones do not count, and those of a protocol with group expiry only if this is set',
   ),
   defaultTopicQueueNums: integer(
     8,

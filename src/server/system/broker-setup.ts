@@ -53,7 +53,7 @@ export function brokerSetupOf({
     files: catalogueOf(config.protocols),
     advertised: (port) => advertisedOf(host, values, port),
     storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),
-    brokerSettings: (advertised) => brokerSettingsOf(values, advertised),
+    brokerSettings: (advertised) => brokerSettingsOf(values, advertised, config.sources),
     registration: ({ settings }) => ({
       namesrvAddrs,
       history,

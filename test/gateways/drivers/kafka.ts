@@ -41,7 +41,7 @@ export const kafka: Driver = {
       },
       async receive(groupId, name) {
         const known = checked(await ask(OffsetFetch, { groupId, topics: [{ name, partitions: [0] }] }, 7))
-        const from = Math.max(checked(known.topics[0]?.partitions[0]).offset, 0)
+        const from = Math.max(Number(checked(known.topics[0]?.partitions[0]).offset), 0)
         const fetched = await ask(Fetch, fetchOf(name, [from], { maxWaitMs: WAIT_MS }))
         const [record] = fetchedRecords(checked(partitionsOf(fetched)[0]))
         if (!record) throw new Refused(ErrorCode.NONE, 'no record')

@@ -31,7 +31,7 @@ export async function stableOffsets(link: KafkaLink, groupId: string): Promise<n
   const offsets: number[] = []
   const code = await link.ask(OffsetFetch, asked, ({ groups }) => {
     const found = groups[0]?.topics[0]?.partitions ?? []
-    for (const { offset, partition } of found) offsets[partition] = offset
+    for (const { offset, partition } of found) offsets[partition] = Number(offset)
     return worstCodeOf([...groups, ...found])
   })
   assert.equal(code, ErrorCode.NONE, 'the result of OffsetFetch')

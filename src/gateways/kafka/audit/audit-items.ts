@@ -31,7 +31,7 @@ export function configText({ name, value }: Config, sign = '='): string {
 }
 
 export function offsetsText(
-  partitions: readonly { readonly partition: number; readonly offset: number }[],
+  partitions: readonly { readonly partition: number; readonly offset: number | bigint }[],
 ): string {
   return `offsets=${partitions.map(({ offset, partition }) => `${partition}:${offset}`).join()}`
 }

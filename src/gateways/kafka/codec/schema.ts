@@ -82,6 +82,19 @@ export const int64: Type<number> = primitive(
   (writer, value) => writer.int64(value),
 )
 
+/** For values that must come back unchanged. Only those beyond 53 bits are a `bigint`. */
+export const exactInt64: Type<number | bigint> = primitive<number | bigint>(
+  0,
+  (reader) => {
+    const value = reader.int64()
+    return Number.isSafeInteger(value) ? value : reader.buffer.readBigInt64BE(reader.at - 8)
+  },
+  (writer, value) => {
+    if (typeof value === 'number') writer.int64(value)
+    else for (const half of [value >> 32n, value]) writer.int32(Number(BigInt.asIntN(32, half)))
+  },
+)
+
 export const float64: Type<number> = primitive(
   0,
   (reader) => reader.buffer.readDoubleBE(reader.skip(8)),

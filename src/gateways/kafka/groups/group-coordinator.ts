@@ -306,7 +306,7 @@ export class GroupCoordinator {
     const isNew = !this.exists(name)
     try {
       // mqadmin finds a group and its broker by this topic
-      retry.retryTopic(groups.forUse(name))
+      retry.retryTopic(groups.forUse(name, { expires: true }))
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       const isScarce = error.kind === 'outOfMemory'

@@ -84,7 +84,7 @@ async function leave(kafka: TestKafka, claim: Claim): Promise<void> {
 async function commit(
   kafka: TestKafka,
   claim: Claim,
-  offset: number,
+  offset: number | bigint,
   metadata = '',
   partition = 0,
 ): Promise<unknown> {
@@ -334,6 +334,19 @@ describe('offsets of Kafka clients', () => {
     assert.equal(kafka.test.broker.offsets.find(GROUP, STORED)?.get(0), 5)
     await reset(kafka, 5)
     assert.deepEqual(await committed(kafka), [5, ''])
+  })
+
+  it('come back with all 63 bits, while the group is at the end of its queue', async (t) => {
+    let kafka = await open(t)
+    for (const offset of [2n ** 53n + 1n, 2n ** 63n - 1n, 2n ** 63n - 2n, Number.MAX_SAFE_INTEGER]) {
+      await commit(kafka, OUTSIDER, offset)
+      assert.deepEqual(await committed(kafka), [offset, ''])
+      kafka = await restarted(t, kafka)
+      assert.deepEqual(await committed(kafka), [offset, ''])
+      assert.equal(kafka.test.broker.offsets.find(GROUP, STORED)?.get(0), 5)
+    }
+    await commit(kafka, OUTSIDER, -(2n ** 60n))
+    assert.deepEqual(await committed(kafka), [-1, ''])
   })
 
   it('follow a reset, which does not block later commits', async (t) => {

@@ -6,6 +6,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import {
   array,
   between,
+  exactInt64,
   int16,
   int32,
   int64,
@@ -56,7 +57,7 @@ export const OffsetCommit = defineApi({
         partitions: array(
           struct({
             partition: int32,
-            offset: int64,
+            offset: exactInt64,
             commitTimeMs: between(1, 1, withDefault(int64, -1)),
             leaderEpoch: since(6, withDefault(int32, -1)),
             metadata: nullable(string),
@@ -118,11 +119,7 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
           (_, { leaderEpoch, metadata, offset }) =>
             (metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX
               ? ErrorCode.OFFSET_METADATA_TOO_LARGE
-              : {
-                  offset: Math.min(Math.max(offset, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER),
-                  leaderEpoch,
-                  metadata: metadata ?? '',
-                },
+              : { offset, leaderEpoch, metadata: metadata ?? '' },
         )
         // the coordinator decides on expiry, also without a queue of the group
         if (!changes.isEmpty && parts.broker.groups.get(group)) parts.state.kafkaGroups.adopt(group)

@@ -11,9 +11,9 @@ import {
   between,
   bool,
   type Draft,
+  exactInt64,
   int16,
   int32,
-  int64,
   nullable,
   since,
   string,
@@ -46,7 +46,7 @@ const GROUPS_PER_BATCH = 16
 const askedTopic = struct({ name: string, partitions: array(int32) })
 const fetchedOffset = struct({
   partition: int32,
-  offset: withDefault(int64, -1),
+  offset: withDefault(exactInt64, -1),
   leaderEpoch: since(5, withDefault(int32, -1)),
   metadata: withDefault(nullable(string), ''),
   errorCode: int16,

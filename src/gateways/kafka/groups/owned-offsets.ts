@@ -3,15 +3,26 @@ import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { ErrorCode } from '../codec/error-code.ts'
-import { array, bool, int16, int32, int64, nullable, string, struct, type ValueOf } from '../codec/schema.ts'
+import {
+  array,
+  bool,
+  exactInt64,
+  int16,
+  int32,
+  nullable,
+  string,
+  struct,
+  type ValueOf,
+} from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { isVisible } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
+import { exactOffsetOf } from '../state/kafka-offsets.ts'
 import type { OwnerLinks } from './owner-links.ts'
 import { defineQuestion, tryAgain } from './owner-questions.ts'
 
-const commit = { partition: int32, offset: int64, leaderEpoch: int32, metadata: string }
+const commit = { partition: int32, offset: exactInt64, leaderEpoch: int32, metadata: string }
 /** Topics have their stored names. The id tells a topic from a deleted one of that name. */
 const change = struct({ topic: string, topicId: string, ...commit })
 const wanted = struct({ topic: string, topicId: string, partitions: array(int32) })
@@ -71,7 +82,7 @@ function hasRoom(
   { broker, state }: GatewayParts,
   group: string,
   queue: TopicQueue,
-  change: { offset: number; metadata: string },
+  change: OffsetChange,
 ): boolean {
   try {
     if (change.offset !== NO_COMMIT.offset) broker.offsets.forUse(group, queue.topic)
@@ -96,7 +107,7 @@ export function refuseRocketMqGroup({ broker }: GatewayParts, group: string): vo
 export function adoptGroup({ broker, state }: GatewayParts, group: string): void {
   if (state.kafkaGroups.knows(group) && broker.groups.get(group)) return
   // mqadmin finds the brokers of a group by this topic
-  broker.retry.retryTopic(broker.groups.forUse(group))
+  broker.retry.retryTopic(broker.groups.forUse(group, { expires: true }))
   state.kafkaGroups.adopt(group)
 }
 
@@ -125,8 +136,8 @@ function readOffsets(
       return { partition, ...NO_COMMIT, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
     const commit = kafkaOffsets.committed(group, queue)
     if (!commit) return []
-    const { leaderEpoch = -1, metadata, offset } = commit
-    return { partition, offset, leaderEpoch, metadata, errorCode: ErrorCode.NONE }
+    const { leaderEpoch = -1, metadata } = commit
+    return { partition, offset: exactOffsetOf(commit), leaderEpoch, metadata, errorCode: ErrorCode.NONE }
   })
 }
 

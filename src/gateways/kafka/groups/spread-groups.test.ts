@@ -115,7 +115,7 @@ class Stage {
     const { errorCode, topics } = await this.coordinator.ask(OffsetFetch, asked, 7)
     const found = topics.flatMap((topic) => topic.partitions)
     for (const { metadata, offset } of found) assert.equal(metadata, offset < 0 ? '' : `at ${offset}`)
-    return errorCode || found.map((each) => each.errorCode || each.offset)
+    return errorCode || found.map((each) => each.errorCode || Number(each.offset))
   }
 
   async delete(): Promise<number | undefined> {

@@ -42,6 +42,17 @@ describe('an unused group', () => {
     assert.equal(await commit(kafka, 'b'), ErrorCode.NONE)
   })
 
+  it('takes no place within the default limit', async (t) => {
+    const kafka = await TestKafka.open(t, {
+      settings: { autoCreatedGroupsMax: 1, isGroupLimitDefault: true },
+    })
+    kafka.test.topic('T')
+    for (const group of ['a', 'b']) assert.equal(await commit(kafka, group), ErrorCode.NONE)
+    kafka.test.broker.groups.forUse('first')
+    assert.throws(() => kafka.test.broker.groups.forUse('second'), /autoCreatedGroupsMax/)
+    assert.equal(await commit(kafka, 'c'), ErrorCode.NONE)
+  })
+
   it('stays after any use, after a change by an admin, and with failed messages', async (t) => {
     const kept = ['committed', 'moved', 'changed', 'forbidden', 'dead', 'retried']
     const kafka = await withIdle(t, [...kept, 'idle'])

@@ -75,7 +75,7 @@ function store({ broker, log, state }: LeaderParts, group: string, stored: Store
   if (stored.type === 'share') broker.store.features.use(SHARE_GROUPS)
   table.set(group, stored)
   try {
-    broker.retry.retryTopic(broker.groups.forUse(group))
+    broker.retry.retryTopic(broker.groups.forUse(group, { expires: true }))
   } catch (error) {
     // one group must not hold up the others
     if (!(error instanceof MqError)) throw error

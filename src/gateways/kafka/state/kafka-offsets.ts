@@ -1,5 +1,7 @@
 import type { HeapBudget } from '../../../base/heap-budget.ts'
+import type { Feature } from '../../../base/release.ts'
 import type { Deletions } from '../../../broker/admin/deletions.ts'
+import type { Broker } from '../../../broker/broker.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import type { SubscriptionGroupTable } from '../../../broker/metadata/subscription-group-table.ts'
 import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
@@ -11,12 +13,24 @@ import type { QueueViews } from '../../../broker/view/queue-views.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { KafkaGroups } from './kafka-groups.ts'
 
+/** Older programs return such an offset as the largest safe integer. */
+const WIDE_OFFSETS: Feature = { name: 'wide-offsets', level: 12 }
+
 /** What a Kafka client has committed. */
 export interface KafkaCommit {
   readonly offset: number
+  /** The digits of the offset if it has more than 53 bits. It is only returned; `offset` is then the largest safe integer. */
+  readonly wideOffset?: string | undefined
   readonly metadata: string
   /** That of the last record that it has read. Default: -1, for none. */
   readonly leaderEpoch?: number
+}
+
+type GivenCommit = Omit<KafkaCommit, 'offset'> & { readonly offset: number | bigint }
+
+/** The offset as its client has committed it. */
+export function exactOffsetOf({ offset, wideOffset }: GivenCommit): number | bigint {
+  return wideOffset === undefined ? offset : BigInt(wideOffset)
 }
 
 /** Kafka's name for the start of a queue. The admin of kafkajs commits it to reset a group. */
@@ -32,6 +46,7 @@ interface Note extends KafkaCommit {
 
 interface Parts {
   readonly memory: HeapBudget
+  readonly store: Pick<Broker['store'], 'features'>
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
   readonly kafkaGroups: KafkaGroups
@@ -57,6 +72,7 @@ export class KafkaOffsets implements OffsetMetadata {
     codec: jsonEntries({
       read: (fields) => ({
         offset: fields.integer('offset'),
+        ...(fields.has('wideOffset') && { wideOffset: fields.text('wideOffset') }),
         metadata: fields.text('metadata'),
         leaderEpoch: fields.integer('leaderEpoch', -1),
         stored: fields.integer('stored'),
@@ -94,24 +110,33 @@ export class KafkaOffsets implements OffsetMetadata {
   }
 
   /**
+   * A client's offset as it is stored.
+   * @throws MqError notWritable
+   */
+  storedFormOf(offset: number | bigint): Pick<KafkaCommit, 'offset' | 'wideOffset'> {
+    if (typeof offset === 'number' || offset < 0) return { offset: Number(offset) }
+    const { features } = this.#parts.store
+    if (!features.allows(WIDE_OFFSETS)) return { offset: Number.MAX_SAFE_INTEGER }
+    features.use(WIDE_OFFSETS)
+    return { offset: Number.MAX_SAFE_INTEGER, wideOffset: String(offset) }
+  }
+
+  /**
    * Commits without a check of the group's members. A negative offset other than `EARLIEST` means none. Does
    * nothing if the topic was deleted.
    */
-  commit(
-    group: string,
-    queue: TopicQueue,
-    { leaderEpoch: epoch = -1, metadata, offset: given }: KafkaCommit,
-  ): void {
+  commit(group: string, queue: TopicQueue, commit: GivenCommit): void {
     const { groups, kafkaGroups, offsets, queries, topics, views } = this.#parts
     const { queueId, topic } = queue
     if (!topics.get(topic)) return
-    if (given < 0 && given !== EARLIEST) {
+    const { leaderEpoch: epoch = -1, metadata } = commit
+    const { offset, wideOffset } = this.storedFormOf(exactOffsetOf(commit))
+    if (offset < 0 && offset !== EARLIEST) {
       this.forget(group, queue)
       return
     }
     // a transaction can end after its group was deleted
     if (groups.get(group)) kafkaGroups.adopt(group)
-    const offset = Math.min(given, Number.MAX_SAFE_INTEGER)
     const stored =
       offset === EARLIEST
         ? (views.at(queue, views.lagScopeOf(group))?.start ?? 0)
@@ -126,11 +151,12 @@ export class KafkaOffsets implements OffsetMetadata {
     if (metadata === '' && offset === stored && leaderEpoch < 0) this.table.delete(key)
     else if (
       note?.offset !== offset ||
+      note.wideOffset !== wideOffset ||
       note.stored !== stored ||
       note.metadata !== metadata ||
       note.leaderEpoch !== leaderEpoch
     )
-      this.table.set(key, { offset, metadata, leaderEpoch, stored })
+      this.table.set(key, { offset, ...(wideOffset && { wideOffset }), metadata, leaderEpoch, stored })
   }
 
   /** Deletes an offset. With its last one, the group has no lag in the topic any more. */

@@ -25,7 +25,8 @@ export interface PendingOffset extends TopicQueue {
   readonly group: string
   readonly offset: number
   readonly metadata: string
-  /** See `KafkaCommit`. */
+  /** See `KafkaCommit` for these two. */
+  readonly wideOffset?: string | undefined
   readonly leaderEpoch?: number
   /** `ProducerTransactions.position` at its arrival. It orders the offsets of different transactions. */
   readonly sentAt: number
@@ -238,6 +239,7 @@ export function readOffset(fields: JsonFields): PendingOffset {
     ...readQueue(fields),
     group: fields.text('group'),
     offset: fields.integer('offset'),
+    ...(fields.has('wideOffset') && { wideOffset: fields.text('wideOffset') }),
     metadata: fields.text('metadata'),
     leaderEpoch: fields.integer('leaderEpoch', -1),
     sentAt: fields.integer('sentAt', 0),

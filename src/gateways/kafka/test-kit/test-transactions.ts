@@ -81,7 +81,7 @@ export class TestProducer {
   commitOffset(
     groupId: string,
     name: string,
-    offset: number,
+    offset: number | bigint,
     more: { readonly generation?: number; readonly memberId?: string; readonly metadata?: string } = {},
   ): Promise<number | undefined> {
     const topics = [{ name, partitions: [{ partition: 0, offset, metadata: more.metadata }] }]

@@ -114,7 +114,7 @@ export class Stage {
     }
   }
 
-  async offset(requireStable = true): Promise<number | 'unstable' | undefined> {
+  async offset(requireStable = true): Promise<number | bigint | 'unstable' | undefined> {
     const request = { groupId: 'g', topics: [{ name: 'in', partitions: [0] }], requireStable }
     const found = (await this.kafka.ask(OffsetFetch, request, 7)).topics[0]?.partitions[0]
     return found?.errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT ? 'unstable' : found?.offset

@@ -5,6 +5,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import {
   array,
   type Draft,
+  exactInt64,
   int16,
   int32,
   int64,
@@ -47,7 +48,7 @@ export const TxnOffsetCommit = defineApi({
         partitions: array(
           struct({
             partition: int32,
-            offset: int64,
+            offset: exactInt64,
             leaderEpoch: since(2, withDefault(int32, -1)),
             metadata: nullable(string),
           }),
@@ -156,8 +157,8 @@ function offsetsOf(
       const queue = queueOf(partition)
       if (typeof queue === 'number') return queue
       if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX) return ErrorCode.OFFSET_METADATA_TOO_LARGE
-      const offset = Math.min(Math.max(given, -1), Number.MAX_SAFE_INTEGER)
-      offsets.push({ ...queue, group, offset, leaderEpoch, metadata: metadata ?? '', sentAt: 0 })
+      const offset = parts.state.kafkaOffsets.storedFormOf(given < 0 ? -1 : given)
+      offsets.push({ ...queue, group, ...offset, leaderEpoch, metadata: metadata ?? '', sentAt: 0 })
       return ErrorCode.NONE
     }
   })

@@ -55,6 +55,17 @@ describe('Producer ids', () => {
 })
 
 describe('Kafka transactions', () => {
+  it('keep all bits of an offset, also across crashes', async (t) => {
+    const stage = await Stage.open(t)
+    const [producer, offset] = [await stage.producer(), 2n ** 62n + 1n]
+    await fill(producer, 'a', 3)
+    assert.equal(await producer.commitOffset('g', 'in', offset), ErrorCode.NONE)
+    await stage.restart('kill')
+    assert.equal(await producer.end(true), ErrorCode.NONE)
+    await stage.restart('kill')
+    assert.equal(await stage.offset(), offset)
+  })
+
   it('log a refusal, unless the client only has to find its coordinator [sweep]', async (t) => {
     const { cluster, id, producer } = await BranchStage.open(t)
     const other = cluster.at('a')

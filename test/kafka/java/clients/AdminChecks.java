@@ -10,6 +10,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.*;
 
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -26,6 +27,7 @@ final class AdminChecks {
                 together("admin-delete-records", AdminChecks::deleteRecords),
                 together("admin-groups", AdminChecks::groups),
                 together("admin-offsets", AdminChecks::offsets),
+                together("admin-wide-offsets", AdminChecks::wideOffsets),
                 together("admin-remove-member", AdminChecks::removeMember));
     }
 
@@ -37,6 +39,12 @@ final class AdminChecks {
         var expected = IntStream.range(0, Context.NODES).mapToObj(at -> first[0] + ":" + (Integer.parseInt(first[1]) + at));
         Expect.equal("addresses", expected.sorted().toList(), addresses);
         Expect.equal("the controller is a node", true, nodes.contains(cluster.controller().get()));
+        var asking = new DescribeClusterOptions().includeAuthorizedOperations(true);
+        var operations = admin().describeCluster(asking).authorizedOperations().get().stream().map(Enum::name);
+        Expect.equal(
+                "operations",
+                List.of("ALTER", "ALTER_CONFIGS", "CLUSTER_ACTION", "CREATE", "DESCRIBE", "DESCRIBE_CONFIGS", "IDEMPOTENT_WRITE"),
+                operations.sorted().toList());
         Expect.equal("the id is empty", false, cluster.clusterId().get().isEmpty());
         for (var node : nodes) {
             var broker = new ConfigResource(ConfigResource.Type.BROKER, node.idString());
@@ -146,6 +154,22 @@ final class AdminChecks {
         member.close();
         delete.run();
         Expect.equal("offsets", Map.of(), committed(group));
+    }
+
+    private static void wideOffsets(Context context) throws Exception {
+        context.topic(4);
+        var producer = context.transactional(context.name);
+        var group = context.consumer("group.id=" + context.name).groupMetadata();
+        for (long first : new long[] {(1L << 53) - 1, Long.MAX_VALUE - 3, (1L << 60) + 1}) {
+            var offsets = new HashMap<TopicPartition, OffsetAndMetadata>();
+            for (int at = 0; at < 4; at++) offsets.put(new TopicPartition(context.name, at), new OffsetAndMetadata(first + at));
+            if (first == (1L << 60) + 1) {
+                producer.beginTransaction();
+                producer.sendOffsetsToTransaction(offsets, group);
+                producer.commitTransaction();
+            } else admin().alterConsumerGroupOffsets(context.name, offsets).all().get();
+            Expect.eventually("offsets", offsets, () -> committed(context.name));
+        }
     }
 
     private static void removeMember(Context context) throws Exception {
