@@ -133,6 +133,25 @@ describe('A topic with remote.storage.enable=false', () => {
     assert.deepEqual([await next.bodies('freed'), await next.bodies('away')], bodies)
   })
 
+  it('loses nothing to its local retention or a full disk [sweep]', async () => {
+    const tier = new TestTier({ capacityBytes: 8 * 2 ** 20, store: { commitLogFileBytes: 2 ** 18 } })
+    tier.topic('home', { ...LOCAL, 'local.retention.ms': '1' })
+    const home: string[] = []
+    const away = await tier.send('away', 1)
+    await assert.rejects(
+      async () => {
+        while (home.length < 1000) {
+          home.push(...(await tier.send('home', 1, 80_000)))
+          await tier.clock.advance(5000)
+        }
+      },
+      { kind: 'notWritable' },
+    )
+    await tier.clock.advance(60_000)
+    assert.deepEqual([await tier.bodies('home'), isUploaded(tier, 'home-')], [home, false])
+    assert.deepEqual(await (await restored(tier)).next.bodies('away'), away)
+  })
+
   it('leaves no transaction open after a restore', async () => {
     const tier = newTier()
     tier.topic(TEST_TOPIC, LOCAL)

@@ -276,7 +276,7 @@ def admin_topics(clients):
 @check
 def recreated_topic(clients):
     """librdkafka ignores a partition whose leader epoch has fallen. With several groups, their epochs can differ."""
-    admin, producer = clients.admin(), clients.producer()
+    admin, producer = clients.admin(), clients.producer({'allow.auto.create.topics': False})
     for count in (4, 2, 4):
         topic = clients.topic(count)
         eventually(count, lambda: len(producer.list_topics(topic, SECONDS_MAX).topics[topic].partitions))
