@@ -7,6 +7,7 @@ import { adoptionScenarios } from './adoption.ts'
 import { localTopicScenarios } from './local-topics.ts'
 import { ownerScenarios } from './owners.ts'
 import { queueRuleScenarios } from './queue-rules.ts'
+import { recordTimeScenarios } from './record-times.ts'
 import { install, RELEASES } from './releases.ts'
 import { rollbackScenarios } from './rollbacks.ts'
 import { rollingScenarios } from './rolling.ts'
@@ -22,6 +23,7 @@ const PARTS = {
   adoption: adoptionScenarios,
   'queue-rules': queueRuleScenarios,
   'local-topics': localTopicScenarios,
+  'record-times': recordTimeScenarios,
 }
 
 const NAMES = [...Object.keys(PARTS), ...RELEASES.map(({ version }) => version)]
