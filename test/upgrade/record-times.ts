@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import type { TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import kafkajs from 'kafkajs'
 import { eventually } from '../harness/eventually.ts'
 import { newBucket } from './copies.ts'
 import { Group } from './group.ts'
@@ -10,6 +11,7 @@ import { kafkaAt, withAdmin } from './samples/kafka.ts'
 import type { Scenario } from './scenario.ts'
 
 const TOPIC = 'mirrored'
+const BY_RECORD_TIME = 'ternmq.retention.by.record.time'
 const DAY_MS = 86_400_000
 const ROUND_COUNT = 200
 
@@ -59,6 +61,11 @@ async function run(t: TestContext): Promise<void> {
     await search()
   }
   await group.cli.json('cluster', 'upgrade', '--yes')
-  await group.cli.run('broker', 'clean-log')
-  await search()
+  const { resources } = await withAdmin(await group.site(), (admin) =>
+    admin.describeConfigs({
+      includeSynonyms: false,
+      resources: [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: TOPIC, configNames: [BY_RECORD_TIME] }],
+    }),
+  )
+  assert.equal(resources[0]?.configEntries[0]?.configValue, 'false')
 }
