@@ -313,6 +313,45 @@ describe('Packed files', () => {
   })
 })
 
+const timedSettings = testSettings({ commitLogFileBytes: 1024 * 1024, consumeQueueFileBytes: 200_000 })
+
+/** Fills a topic beyond one span of the time index, and once more after its deletion. It copies the disk before each change of that index. */
+async function timed(): Promise<{ ops: FaultyDisk['ops']; images: FaultyDisk[] }> {
+  const clock = new VirtualClock(TEST_START_MS)
+  const disk = new FaultyDisk({ clock, record: true })
+  const test = new TestStore(testHost(disk, clock), { ...timedSettings, index: undefined })
+  const images: FaultyDisk[] = []
+  test.store.open()
+  disk.fail(({ kind, path }) => {
+    if (kind !== 'read' && path.includes('time-index')) images.push(disk.copy())
+    return false
+  }, 'EIO')
+  for (let round = 0; round < 2; round++) {
+    test.store.deleteTopic('T')
+    for (let i = 0; i < 2000; i++) test.append({ topic: 'T', body: 'a' })
+    await clock.advance(1500)
+  }
+  return { ops: disk.ops.filter(({ site }) => site.includes('time-index')), images: [...images, disk.copy()] }
+}
+
+describe('The time index', () => {
+  it('has only spans of present records after a crash at any point', async () => {
+    let count = 0
+    for (const [point, disk] of (await timed()).images.entries())
+      for (const outcome of ['kill', 'lost', `torn ${point}`] as const) {
+        const next = new TestStore(testHost(imageOf(disk, outcome)), { ...timedSettings, index: undefined })
+        const { queues, search, timeIndex } = next.store
+        next.store.open()
+        const queue = queues.existing('T', 0)
+        for (const { lastOffset, lastStoredMs } of queue ? await timeIndex.spansOf(queue) : []) {
+          assert.equal(queue && (await search.storedMsAt(queue, lastOffset)), lastStoredMs)
+          count++
+        }
+      }
+    assert.ok(count > 0)
+  })
+})
+
 describe('The crash points', () => {
   it('cover every call in the code that changes the disk', async (t) => {
     const cut = new Set<string>()
@@ -324,7 +363,7 @@ describe('The crash points', () => {
     }
     const disks = await damagedDisks()
     const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops, ...(await twinned()).ops]
-    more.push(...(await marked()).disk.ops)
+    more.push(...(await marked()).disk.ops, ...(await timed()).ops)
     more.push(...(await packed()).ops.filter(({ site }) => !site.startsWith('store/segments/')))
     for (const { site } of [...disks.flatMap(opsOfStart), ...more, ...(await summed()).ops]) cut.add(site)
     // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts and
