@@ -4,7 +4,7 @@ import { MqError } from '#ternmq/base/errors.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { backupSettingsOf } from '#ternmq/server/cli/backup-settings.ts'
 import { bucketSettingsOf } from '#ternmq/server/config/tier-settings.ts'
-import type { Segment } from '#ternmq/store/segments/run.ts'
+import type { Run, Segment } from '#ternmq/store/segments/run.ts'
 import { restoreFromTier } from '#ternmq/tiering/tools/restore-tier.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { draw } from '../draw.ts'
@@ -120,7 +120,10 @@ async function emptyReplica(run: TieringRun): Promise<void> {
   site.replace(machine)
   await run.until(() => {
     const local = segmentsOf(machine).flatMap((each) => (each.isRemote ? [] : each.runs))
-    for (const own of local.filter(({ bytes }) => bytes > 0))
+    // a lagging follower still has the records that the leader has since deleted, and taken out of the history
+    const isDeleted = ({ end, queueId, topic }: Run): boolean =>
+      end <= (site.leading?.system?.broker?.retained.starts.of({ topic, queueId }) ?? 0)
+    for (const own of local.filter((each) => each.bytes > 0 && !isDeleted(each)))
       assert(
         !runs.some(({ lastPosition, topic }) => topic === own.topic && lastPosition === own.lastPosition),
         `I62: ${machine.address} has copied the history of ${own.topic} from ${own.from}`,
