@@ -124,9 +124,14 @@ describe('The brokers of several groups', () => {
     assert.deepEqual(await controllersAt('b'), [B, B])
   })
 
-  it('accept their number as a replication factor, and report the real one', async (t) => {
-    const { ask } = await open(t)
+  it('accept their number as a replication factor only on one host, and report the real one', async (t) => {
+    const { ask, cluster } = await open(t)
     const topics = [2, 3].map((replicationFactor) => ({ name: `T${replicationFactor}`, replicationFactor }))
+    const [onTwoHosts] = (await ask(CreateTopics, { topics, timeoutMs })).topics
+    assert.ok(onTwoHosts && 'name' in onTwoHosts)
+    assert.match(onTwoHosts.errorMessage ?? '', /brokers \(1\) of one group; got 2/)
+    const seen = cluster.at('b').cluster
+    Object.defineProperty(seen, 'nodes', { value: seen.nodes.map((node) => ({ ...node, host: 'one' })) })
     const [two, three] = (await ask(CreateTopics, { topics, timeoutMs })).topics
     assert.ok(two && 'name' in two && three && 'name' in three)
     assert.deepEqual([two.errorCode, two.replicationFactor, three.errorCode], [0, 1, 38])

@@ -114,6 +114,8 @@ export const CreatePartitions = defineApi({
 type Wanted = RequestOf<typeof CreateTopics>['topics'][number]
 type Created = Draft<ResponseOf<typeof CreateTopics>['topics'][number]>
 
+const USUAL_COPIES = 3
+
 const BY_NAME = { keyOf: ({ name }: { readonly name: string }) => name }
 
 export function createTopicsHandler(parts: GatewayParts): AnyHandler {
@@ -295,13 +297,20 @@ function checkPartitionCount(count: number): void {
 
 /** Each broker of a group has all its partitions. So a topic gets fewer copies than it asks for only if no group has so many. */
 function groupsFor(parts: GatewayParts, factor: number): readonly string[] {
-  const copies = groupsWithPort(parts).map((group) => copiesOf(parts, [group]))
-  // programs derive the factor from the number of brokers
-  const brokerCount = copies.reduce((sum, count) => sum + count, 0)
-  if (factor === -1 || (factor >= 1 && factor <= brokerCount))
-    return groupsWithCopies(parts, Math.min(factor, highestOf(copies)))
+  const groups = groupsWithPort(parts)
+  const copies = groups.map((group) => copiesOf(parts, [group]))
+  const copiesMax = highestOf(copies)
+  const { cluster } = parts
+  // a group that is down may have a host of its own
+  const downCount = groups.filter((group) => cluster.viewOf(group).nodes.length === 0).length
+  const hostCount = new Set(cluster.nodes.map(({ host }) => host)).size + downCount
+  // programs derive the factor from the number of brokers. They get fewer copies only if these are as safe, or the usual number
+  const isEnough = copiesMax >= Math.min(hostCount, USUAL_COPIES)
+  const factorMax = isEnough ? copies.reduce((sum, count) => sum + count, 0) : copiesMax
+  if (factor === -1 || (factor >= 1 && factor <= factorMax))
+    return groupsWithCopies(parts, Math.min(factor, copiesMax))
   throw new Refusal(
     ErrorCode.INVALID_REPLICATION_FACTOR,
-    `the replication factor must be -1, or positive and at most the number of brokers (${brokerCount}); got ${factor}`,
+    `the replication factor must be -1, or positive and at most the number of brokers (${factorMax})${isEnough ? '' : ' of one group'}; got ${factor}`,
   )
 }
