@@ -229,7 +229,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
     const other = notTakenText(await target.side.import(source.side))
     assert.match(
       other,
-      /retention.ms=-1. The topic exists at the target, and keeps its own: retention.ms=60000/,
+      /retention.ms=-1 ternmq.retention.by.record.time=true. The topic exists at the target, and keeps its own: retention.ms=60000/,
     )
     assert.deepEqual(target.settings, { 'retention.ms': '60000' })
   })

@@ -43,7 +43,7 @@ describe('the catalogue of store files', () => {
       'consumequeue',
       'index',
       ...own(
-        `${ABOUT_LOG} holes epochs.json checksums entry-checksums scrub damage.json segment-manifest segment-runs`,
+        `${ABOUT_LOG} holes epochs.json checksums entry-checksums time-index scrub damage.json segment-manifest segment-runs`,
       ).sort(),
     ])
     assert.deepEqual(catalogue.toFollowers, own('timers dedup'))
