@@ -22,6 +22,7 @@ import { until } from '../harness/eventually.ts'
 import { FaultLog } from '../harness/test-system.ts'
 import { notTakenText, numbered, Side } from './import-pair.ts'
 
+const OF_NEW_TOPICS = { 'ternmq.retention.by.record.time': 'true' }
 const EXPIRING = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
 const QUEUE = { topic: 'orders', queueId: 0 }
 
@@ -197,7 +198,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
       }
       assert.deepEqual(await target.values(), ['', 'last', 'null', 'new'])
       assert.deepEqual(await target.records(), await source.records())
-      assert.deepEqual(target.settings, { 'cleanup.policy': 'compact' })
+      assert.deepEqual(target.settings, { 'cleanup.policy': 'compact', ...(level === 5 && OF_NEW_TOPICS) })
       assert.deepEqual(target.side.offsets('billing'), [1])
     })
 
@@ -231,7 +232,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
       other,
       /retention.ms=-1 ternmq.retention.by.record.time=true. The topic exists at the target, and keeps its own: retention.ms=60000/,
     )
-    assert.deepEqual(target.settings, { 'retention.ms': '60000' })
+    assert.deepEqual(target.settings, { 'retention.ms': '60000', ...OF_NEW_TOPICS })
   })
 
   it('pulls from a source that lacks these requests, and reports what has expired there [sweep]', async (t) => {
@@ -263,7 +264,7 @@ describe('the settings of Kafka topics in a cluster file', () => {
     const { out } = await source.side.cli.run('export')
     const saved = `\uFEFF${out.replaceAll('\n', '\r\n')}`
     assert.match((await apply(target, saved)).out, /kafka.cleanup.policy compact,delete/)
-    assert.deepEqual(target.settings, SETTINGS)
+    assert.deepEqual(target.settings, { ...SETTINGS, ...OF_NEW_TOPICS })
     assert.match((await apply(target, saved)).out, /No differences/)
     assert.equal(target.side.system.broker?.topics.get('orders')?.config.kafka, undefined)
     await until(async () =>
@@ -274,7 +275,7 @@ describe('the settings of Kafka topics in a cluster file', () => {
 
     await apply(target, 'topics: { orders: { readQueues: 2 } }')
     await target.side.cli.json('topic', 'create', 'orders', '--queues', '3')
-    assert.deepEqual(target.settings, SETTINGS)
+    assert.deepEqual(target.settings, { ...SETTINGS, ...OF_NEW_TOPICS })
     await apply(target, 'topics: { orders: { kafka: { retention.ms: 5000 } } }')
     assert.deepEqual(target.settings, { 'retention.ms': '5000' })
     await apply(target, 'topics: { orders: { kafka: {} } }')
