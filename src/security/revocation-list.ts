@@ -6,7 +6,7 @@
 import { constants, type KeyObject, verify, X509Certificate } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import { certificatesIn } from './certificate-dates.ts'
-import { type DerValue, epochMsOf, Tag, valuesIn } from './der.ts'
+import { type DerValue, epochMsOf, objectId, Tag, valuesIn } from './der.ts'
 
 /** What the lists of one authority state. */
 export interface RevocationList {
@@ -20,6 +20,9 @@ export interface RevocationList {
 }
 
 const LISTS = /-----BEGIN X509 CRL-----([^-]*)(-----END X509 CRL-----)?/g
+const EXTENSIONS_TAG = 0xa0
+/** Marks a list that has only the changes since a complete one. */
+const DELTA = objectId('2.5.29.27')
 const HASHES = ['sha256', 'sha384', 'sha512', 'sha1', 'sha224']
 
 /** A serial number in hexadecimal digits, as lists have it. */
@@ -42,7 +45,7 @@ export function readLists(texts: ReadonlyMap<string, string>, trusted: string): 
   }
   const found = [...texts].flatMap(([file, text]) => valuesOfLists(file, text))
   const authorities = found.length === 0 ? [] : certificatesIn(trusted).map((pem) => new X509Certificate(pem))
-  for (const { file, fromMs, issuer, serials, signature, signed, untilMs } of found) {
+  for (const { file, fromMs, isDelta, issuer, serials, signature, signed, untilMs } of found) {
     const authority = authorities.find(
       (each) => each.raw.includes(issuer) && hasSigned(each.publicKey, signed, signature),
     )
@@ -53,7 +56,7 @@ export function readLists(texts: ReadonlyMap<string, string>, trusted: string): 
       )
     const list = listOf(authority.subject)
     for (const serial of serials) list.serials.add(serial)
-    if (untilMs > list.untilMs) Object.assign(list, { fromMs, untilMs })
+    if (!isDelta && untilMs > list.untilMs) Object.assign(list, { fromMs, untilMs })
   }
   // each round reaches one more level of intermediate authorities
   const intermediates = authorities.filter(({ issuer, subject }) => issuer !== subject)
@@ -102,6 +105,7 @@ function fieldsOf(list: DerValue) {
     fromMs,
     untilMs,
     serials,
+    isDelta: rest.some(({ content, tag }) => tag === EXTENSIONS_TAG && content.includes(DELTA)),
   }
 }
 

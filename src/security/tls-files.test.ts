@@ -101,6 +101,14 @@ describe('revocation lists', () => {
     return listener.endpoint
   }
 
+  it('do not take a delta list for a complete one', (t) => {
+    const delta = root.derList([second], undefined, true)
+    const { change, verdicts } = open(t, delta)
+    assert.doesNotMatch(verdicts(), /accepted/)
+    change(Buffer.concat([root.derList(), delta]))
+    assert.match(verdicts(), /^accepted,revoked/)
+  })
+
   it('are read as PEM in each form, as DER, and several from one file', (t) => {
     const lists = savedForms(root.list([first]) + middle.list()).values()
     for (const list of [...lists, Buffer.concat([root.derList([first]), middle.derList()])])

@@ -35,11 +35,13 @@ export class TestCertificate {
   }
 
   /** A revocation list of this authority, as DER. */
-  derList(revoked: readonly TestCertificate[] = [], untilMs = UNTIL_MS): Buffer {
+  derList(revoked: readonly TestCertificate[] = [], untilMs = UNTIL_MS, isDelta = false): Buffer {
+    const delta = sequence(objectId('2.5.29.27'), der(Tag.OCTET_STRING, der(Tag.INTEGER, Buffer.of(1))))
     const entries = revoked.map((each) => sequence(each.#serial, time(FROM_MS)))
     return this.#signed(
       ...[der(Tag.INTEGER, Buffer.of(1)), ALGORITHM, this.#name, time(FROM_MS), time(untilMs)],
       ...(entries.length > 0 ? [sequence(...entries)] : []),
+      ...(isDelta ? [der(0xa0, sequence(delta))] : []),
     )
   }
 
