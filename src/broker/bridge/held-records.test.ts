@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { isBusy, MqError } from '../../base/errors.ts'
+import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
+import { LOCAL_MARK } from '../../protocol/model/remote-storage.ts'
 import { OPERATOR } from '../exchanges/model/clients.ts'
 import { testMessage } from '../exchanges/test-kit/test-hosts.ts'
 import type { QueueMessage } from '../queues/model/queue-message.ts'
@@ -64,6 +66,21 @@ describe('records in topics and streams', () => {
       counts.add(queued.length)
     }
     assert.deepEqual([...counts], [1, 5])
+  })
+
+  it('are not held for a topic that must stay out of the bucket', async (t) => {
+    for (const isLocal of [false, true]) {
+      const test = new TestBridge(t)
+      const { policies, store } = test.fixture.broker
+      store.hasTieredGroup = () => true
+      test.fixture.topic('orders', 1)
+      if (isLocal) policies.set('orders', new Map([[LOCAL_MARK, 'true']]))
+      await test.pass(1000)
+      commit(test, message('private'))
+      await test.pass(1000)
+      const copies = (await test.fixture.bodies(QUEUES_TOPIC)).filter((body) => body.includes('private'))
+      assert.deepEqual([await test.fixture.bodies('orders'), copies.length], [['private'], isLocal ? 0 : 1])
+    }
   })
 
   it('are completed once, between the records of others, also after a second crash [sweep]', async (t) => {

@@ -72,7 +72,12 @@ export class HeldRecords {
 
   /** Whether the next record must be held. It must not overtake those that are. */
   takes(queue: ConsumeQueue, isAtomic: boolean): boolean {
-    return this.#lineOf(queue) !== undefined || (isAtomic && this.#parts.store.features.allows(HELD_RECORDS))
+    const { policies, store } = this.#parts
+    if (this.#lineOf(queue)) return true
+    // the bucket would get the held copy
+    return (
+      isAtomic && store.features.allows(HELD_RECORDS) && !(store.isTiered && policies.of(queue.topic).isLocal)
+    )
   }
 
   /** The offset that follows the held records, if no other record comes before their entry. */
