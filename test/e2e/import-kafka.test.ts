@@ -277,8 +277,14 @@ describe('the settings of Kafka topics in a cluster file', () => {
     await target.side.cli.json('topic', 'create', 'orders', '--queues', '3')
     assert.deepEqual(target.settings, { ...SETTINGS, ...OF_NEW_TOPICS })
     await apply(target, 'topics: { orders: { kafka: { retention.ms: 5000 } } }')
-    assert.deepEqual(target.settings, { 'retention.ms': '5000' })
-    await apply(target, 'topics: { orders: { kafka: {} } }')
+    assert.deepEqual(target.settings, { 'retention.ms': '5000', ...OF_NEW_TOPICS })
+    await apply(target, 'topics: { orders: { kafka: { remote.storage.enable: false } } }')
+    assert.match((await apply(target, 'topics: { orders: { kafka: {} } }')).out, /No differences/)
+    const none = ['remote.storage.enable=', 'ternmq.retention.by.record.time='].flatMap((each) => [
+      '--config',
+      each,
+    ])
+    await target.side.cli.json('topic', 'create', 'orders', ...none)
     assert.deepEqual(target.settings, {})
     assert.doesNotMatch((await target.side.cli.run('export')).out, /kafka/)
   })

@@ -1,5 +1,6 @@
 import { topicAttributeRules } from '../../protocol/model/attributes.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
+import { outlivesOmission } from '../../protocol/model/kafka-settings.ts'
 import { permissionOf } from '../../protocol/model/permission.ts'
 import {
   longerRetention,
@@ -90,7 +91,12 @@ export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules:
       known?.attributes,
       isTernmq ? topicAttributeRules : undefined,
     ),
-    ...kafkaPart([...(settings.kafka ?? Object.entries(now.kafka ?? {}))]),
+    ...kafkaPart([
+      ...new Map([
+        ...Object.entries(now.kafka ?? {}).filter((each) => !settings.kafka || outlivesOmission(each)),
+        ...(settings.kafka ?? []),
+      ]),
+    ]),
   }
   return withOneTime(wanted, now, {
     hasHours: fields.attributes.whole !== undefined,

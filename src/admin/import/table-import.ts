@@ -1,5 +1,6 @@
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
+import { REMOTE_STORAGE } from '../../protocol/model/remote-storage.ts'
 import { RESERVE_TIME } from '../../protocol/model/reserve-time.ts'
 import {
   encodeSubscriptionGroupList,
@@ -65,6 +66,10 @@ export async function importTopics(
     const [entry, now] = [topicEntry(config), entryOf(held.topics, name)]
     noteKafka(job, held, name, [entry, now])
     if (!now) warnOfLimits(job, name, entry)
+    else if (isKeptLocal(entry) && !isKeptLocal(now))
+      job.context.warn(
+        `${name} has ${REMOTE_STORAGE}=false only at the source. A target with a bucket uploads its messages.`,
+      )
     if (!now || held.isSystem(name)) return [topicOfEntry(name, entry, undefined)]
     const isSmall = now.readQueues < entry.readQueues || now.writeQueues < entry.writeQueues
     const readQueues = Math.max(now.readQueues, entry.readQueues)
@@ -108,6 +113,10 @@ export async function importGroups(
     },
   )
   return put
+}
+
+function isKeptLocal({ kafka }: FileTopic): boolean {
+  return kafka?.[REMOTE_STORAGE]?.toLowerCase() === 'false'
 }
 
 /** RocketMQ and TernMQ before 0.12.0 store these without deleting anything. */

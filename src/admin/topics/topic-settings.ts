@@ -1,11 +1,14 @@
+import { TOPIC_RULES } from '../../base/release.ts'
 import { nearestName } from '../../base/written/nearest-name.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
+import { REMOTE_STORAGE } from '../../protocol/model/remote-storage.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import { topicAt } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { statusAt } from '../cluster/refused-brokers.ts'
 import { partitionsAt } from '../cluster/topic-partitions.ts'
 import { propertyPairs } from '../message-file/message-fields.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
@@ -139,6 +142,20 @@ export async function changeSettings(
     { namedSettings },
     encodeTopicConfigList([config]),
   )
+}
+
+/** Warns if a broker has stored `remote.storage.enable=false`, but would still upload the topic. */
+export async function warnIfStillUploaded(
+  { cluster, warn }: VerbContext,
+  changes: readonly SettingChange[],
+  masters: readonly BrokerAddress[],
+): Promise<void> {
+  if (!changes.some(({ name, value }) => name === REMOTE_STORAGE && value.toLowerCase() === 'false')) return
+  for (const { address, brokerName } of masters)
+    if (((await statusAt(cluster, address))?.self.features?.level ?? Number.NaN) < TOPIC_RULES.level)
+      warn(
+        `${REMOTE_STORAGE}=false has no effect on ${brokerName}, which is below feature level ${TOPIC_RULES.level}. Run ternmq cluster upgrade, and set it again.`,
+      )
 }
 
 /** Warns if the name or the settings of a topic are those of a protocol whose clients cannot use it on these brokers. */

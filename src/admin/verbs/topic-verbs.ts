@@ -51,6 +51,7 @@ import {
   settingChanges,
   settingRows,
   warnIfSpread,
+  warnIfStillUploaded,
   warnOfNotes,
 } from '../topics/topic-settings.ts'
 import { putTopics } from '../topics/unread-queues.ts'
@@ -128,6 +129,7 @@ const create = verb('topic', 'create', {
     }
     const places = cluster.changed(masters)
     warnOfNotes(context, changes)
+    await warnIfStillUploaded(context, changes, masters)
     await warnIfSpread(context, { topic, changes }, places, masters[0]?.address)
     if (input.order === 'true') await putQueueList(cluster, topic, ordered)
     else pushAll(notes, await keepQueueLists(cluster, ordered))

@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { TOPIC_RULES } from '../../base/release.ts'
 import { BY_RECORD_TIME } from '../../protocol/model/reserve-time.ts'
 import type { FeatureLevel } from '../../store/feature-level.ts'
@@ -13,9 +14,12 @@ export function firstSettingsOf(features: FeatureLevel, given: Settings = new Ma
   return features.allows(TOPIC_RULES) ? new Map([[BY_RECORD_TIME, 'true'], ...given]) : given
 }
 
-/** @throws MqError if an older replica would keep the topic's records by another rule */
+/** @throws MqError invalidParameter if an older replica would keep the topic's records by another rule */
 export function checkRecordTime(features: FeatureLevel, before: Settings | undefined, next: Settings): void {
   const isNew = isByRecordTime(next) && !(before && isByRecordTime(before))
-  // below its level, this only throws
-  if (isNew && !features.allows(TOPIC_RULES)) features.use(TOPIC_RULES)
+  if (isNew && !features.allows(TOPIC_RULES))
+    throw new MqError(
+      'invalidParameter',
+      `${BY_RECORD_TIME}=true needs feature level ${TOPIC_RULES.level}. Run: ternmq cluster upgrade`,
+    )
 }

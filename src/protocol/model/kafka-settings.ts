@@ -117,6 +117,14 @@ export type KafkaSettingName = keyof typeof RULES
 
 export const KAFKA_SETTINGS: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES))
 
+/**
+ * Whether a setting stays if a request or file replaces all settings without it. In Kafka, a topic behaves like this
+ * without any setting, so nobody expects the omission to upload it or to change its retention.
+ */
+export function outlivesOmission([name, value]: readonly [string, string]): boolean {
+  return value.toLowerCase() === (name === BY_RECORD_TIME ? 'true' : name === REMOTE_STORAGE && 'false')
+}
+
 /** Splits the value of a list. */
 export function itemsOf(value: string): string[] {
   return value.split(',').map((each) => each.trim())

@@ -1,8 +1,7 @@
 import { checkCompactable, turnsCompacted } from '../../../broker/admin/compactable.ts'
 import { topicChange } from '../../../broker/admin/definitions.ts'
 import { shownSettings, withLocalMark } from '../../../broker/tier/local-topics.ts'
-import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
-import { BY_RECORD_TIME } from '../../../protocol/model/reserve-time.ts'
+import { ConfigType, itemsOf, outlivesOmission } from '../../../protocol/model/kafka-settings.ts'
 import { type AuditItem, configText, groupSubject, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
@@ -104,8 +103,7 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
       audit: alteredItems,
       handle: (request, call) =>
         alter(parts, request, call, (configs, before) => {
-          // clients see it as read-only, so they do not repeat it
-          const kept = [...before].filter(([name]) => name === BY_RECORD_TIME)
+          const kept = [...shownSettings(parts.broker.store, before)].filter(outlivesOmission)
           return new Map([...kept, ...checkedConfigs(configs.filter(({ value }) => value !== null))])
         }),
       refuse,
