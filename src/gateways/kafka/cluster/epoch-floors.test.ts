@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { MqError } from '../../../base/errors.ts'
 import { CLOSED_GROUPS } from '../../../protocol/catalogue/drains.ts'
 import { OffsetForLeaderEpoch } from '../fetch/leader-epochs.ts'
 import type { TestKafka } from '../test-kit/test-kafka.ts'
 import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
+import { AlterConfigs } from '../topics/alter-configs.ts'
 import { DescribeCluster } from '../topics/cluster-calls.ts'
 import { CreatePartitions, CreateTopics } from '../topics/create-topics.ts'
 import { DeleteTopics } from '../topics/delete-topics.ts'
@@ -90,6 +92,35 @@ describe('The leader epoch of a name and partition', () => {
     assert.deepEqual(await shown('T'), [ahead])
   })
 
+  it('stays above that of such a group after a restart', async (t) => {
+    const { cluster, create, epochOf, remove } = await open(t)
+    const ahead = epochOf('b') + 3600
+    await create('T', [B])
+    cluster.at('b').test.broker.history.raiseEpoch(ahead)
+    await remove('T')
+    await cluster.clock.advance(1000)
+    await cluster.restart('a')
+    assert.ok(epochOf('a') >= ahead)
+  })
+
+  it('rises when the epoch of such a group arrives after the new topic', async (t) => {
+    const { cluster, create, epochOf, remove } = await open(t)
+    const { cluster: seen, test } = cluster.at('a')
+    const [ahead, waiting] = [epochOf('b') + 3600, [] as (() => void)[]]
+    let leaderEpoch = 0
+    new EpochFloors(test.broker, {
+      viewOf: (group) => ({ ...seen.viewOf(group), leaderEpoch }),
+      refresh: () => new Promise<void>((resolve) => waiting.push(resolve)),
+    })
+    await create('T', [B])
+    await remove('T')
+    await create('T', [A])
+    leaderEpoch = ahead
+    for (const respond of waiting) respond()
+    await cluster.clock.advance(100)
+    assert.equal(epochOf('a'), ahead)
+  })
+
   it('rises before the partitions of a removed group begin again', async (t) => {
     const { cluster, epochOf } = await open(t)
     const late = epochOf('b')
@@ -122,6 +153,26 @@ describe('The brokers of several groups', () => {
     )
     await cluster.stop('a')
     assert.deepEqual(await controllersAt('b'), [B, B])
+  })
+
+  it('are asked once for their history before a topic becomes compacted', async (t) => {
+    const { ask, cluster, create } = await open(t)
+    await create('T', [A, B])
+    const { definitions, store } = cluster.at('b').test.broker
+    Object.defineProperty(store, 'isTiered', { value: true })
+    const resources = [{ type: 2, name: 'T', configs: [{ name: 'cleanup.policy', value: 'compact' }] }]
+    const outcome = async (hasHistory: boolean, validateOnly: boolean) => {
+      let count = 0
+      definitions.checkOtherHistory = async () => {
+        count++
+        if (hasHistory) throw new MqError('invalidParameter', 'it has history')
+      }
+      return [(await ask(AlterConfigs, { resources, validateOnly })).resources[0]?.errorCode, count].join()
+    }
+    assert.deepEqual(
+      [await outcome(true, true), await outcome(true, false), await outcome(false, false)],
+      ['40,1', '40,1', '0,1'],
+    )
   })
 
   it('accept their number as a replication factor only on one host, and report the real one', async (t) => {

@@ -80,13 +80,17 @@ export class EpochFloors {
   }
 
   #floorNow(): Floor {
+    const { history, scope } = this.#broker
     const { peers } = this.#broker.feature(kafkaState)
-    const known = (): number =>
-      highestOf(peers.groups.map((group) => this.#cluster.viewOf(group).leaderEpoch))
-    const floor = { byClock: this.#broker.history.epochs.byClock, known: known() }
-    void this.#cluster.refresh?.()?.then(() => {
-      floor.known = known()
-    })
+    const floor = { byClock: history.epochs.byClock, known: -1 }
+    const learn = (): void => {
+      const epochs = peers.groups.map((group) => this.#cluster.viewOf(group).leaderEpoch)
+      floor.known = Math.max(floor.known, highestOf(epochs))
+      // a later leader would lack this floor, and its clock would not reach it
+      if (floor.known > floor.byClock && !scope.isClosed) this.#raise(floor)
+    }
+    learn()
+    void this.#cluster.refresh?.()?.then(learn)
     return floor
   }
 

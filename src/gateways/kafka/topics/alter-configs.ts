@@ -1,3 +1,4 @@
+import { MqError } from '../../../base/errors.ts'
 import { checkCompactable, turnsCompacted } from '../../../broker/admin/compactable.ts'
 import { topicChange } from '../../../broker/admin/definitions.ts'
 import { shownSettings, withLocalMark } from '../../../broker/tier/local-topics.ts'
@@ -161,13 +162,18 @@ async function alter<Config extends Change>(
       })
     }
     const own = ownConfigsOf(parts, topic)
-    if (turnsCompacted(own, checked(own)) && store.isTiered)
+    const edit = topicChange(topic.name, (present) => ({ configs: checked(present.configs), named }))
+    if (!validateOnly) await put(edit)?.catch(throwInvalidValue)
+    else if (turnsCompacted(own, checked(own)) && store.isTiered)
       await parts.broker.definitions.checkOtherHistory(topic.name).catch(throwInvalidConfig)
-    if (!validateOnly)
-      await put(topicChange(topic.name, (present) => ({ configs: checked(present.configs), named })))
   }
   const errors = await resultsOf(parts, resources, alterOne, { keyOf: ({ name }) => name })
   return { resources: resources.map(({ name, type }, index) => ({ name, type, ...errors[index] })) }
+}
+
+function throwInvalidValue(error: unknown): never {
+  if (error instanceof MqError && error.kind === 'invalidParameter') throwInvalidConfig(error)
+  throw error
 }
 
 function changed(parts: GatewayParts, before: Configs, changes: readonly ValueOf<typeof change>[]): Configs {
