@@ -9,6 +9,7 @@ export interface Feature {
 export const CATALOGUE: Feature = { name: 'catalogue', level: 7 }
 export const CONSUMER_PROTOCOL: Feature = { name: 'consumer-protocol', level: 8 }
 export const SHARE_GROUPS: Feature = { name: 'share-groups', level: 8 }
+export const LOCAL_TOPICS: Feature = { name: 'local-topics', level: 12 }
 export const QUEUE_RULES: Feature = { name: 'queue-rules', level: 12 }
 export const TOPIC_RULES: Feature = { name: 'topic-rules', level: 12 }
 
@@ -35,6 +36,7 @@ export const RELEASE: Release = {
     'host-users',
     'jms',
     'kafka-cluster',
+    'local-topics',
     'long-names',
     'queue-rules',
     'queues',

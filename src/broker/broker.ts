@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import type { Metric } from '../base/metric.ts'
-import { QUEUE_RULES, TOPIC_RULES } from '../base/release.ts'
+import { QUEUE_RULES } from '../base/release.ts'
 import { SparseLog } from '../base/sparse-log.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { Arrivals } from '../store/consume-queue/arrivals.ts'
@@ -226,7 +226,7 @@ export class Broker extends Lifecycle {
     const { retained, producers, stats } = this
     this.topicRetention = new TopicRetention({ store, topics, policies, starts: retained.starts })
     // the catalogue can bring them from a group with a higher level
-    policies.useRules = () => store.features.allows(TOPIC_RULES) && store.features.use(TOPIC_RULES)
+    policies.useFeature = (feature) => store.features.allows(feature) && store.features.use(feature)
     this.views = new QueueViews({
       isLocked: this.topics.isLocked,
       store,

@@ -1,15 +1,18 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { RELEASE, TOPIC_RULES } from '../base/release.ts'
 import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
 import { dlqTopicOf, SystemTopic } from '../protocol/model/names.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../protocol/model/remote-storage.ts'
 import { encodeTablesSync, takeTableSync } from '../replication/replica-tables.ts'
+import { partOf } from '../store/segments/run.ts'
 import { SavedSeat } from './owner/seat.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 import { TestTools } from './test-kit/test-tools.ts'
 
 const LOCAL = { [REMOTE_STORAGE]: 'false', [LOCAL_MARK]: 'true' }
 const SNAPSHOT_MS = 11_000
+const DEAD = dlqTopicOf('g')
 
 /** Its sweeps delete nothing, so that the bucket has all that was ever uploaded. */
 function newTier(): TestTier {
@@ -20,6 +23,25 @@ function newTier(): TestTier {
 
 function isUploaded({ bucket }: TestTier, text: string): boolean {
   return [...bucket.objects.values()].some((content) => content.includes(text))
+}
+
+/** Whether each run of a topic is only in the bucket. */
+function remoteRuns({ store }: TestTier, topic: string): boolean[] {
+  return store.segments.runsOf({ topic, queueId: 0 }).map(({ segment }) => segment.isRemote)
+}
+
+async function sendDead(tier: TestTier, origin: string, body = `${origin}-dead`): Promise<void> {
+  if (!tier.broker.topics.get(DEAD)) tier.test.topic(DEAD, 1)
+  const properties = { RETRY_TOPIC: origin }
+  await tier.test.send({ topic: DEAD, body, properties })
+}
+
+async function remove(tier: TestTier, topic: string): Promise<void> {
+  await tier.done(Promise.resolve(tier.broker.definitions.deleteTopic(topic)))
+}
+
+function segmentKeys({ bucket }: TestTier): string[] {
+  return [...bucket.objects.keys()].filter((key) => key.includes('-segment-'))
 }
 
 async function restored(tier: TestTier) {
@@ -44,7 +66,7 @@ describe('A topic with remote.storage.enable=false', () => {
       await tier.clock.advance(SNAPSHOT_MS)
     }
     assert.deepEqual([isUploaded(tier, 'home-'), isUploaded(tier, 'away-17')], [false, true])
-    assert.ok(tier.store.segments.runsOf({ topic: 'away', queueId: 0 }).every((run) => run.segment.isRemote))
+    assert.deepEqual(new Set(remoteRuns(tier, 'away')), new Set([true]))
     assert.deepEqual(await tier.bodies('home'), home)
 
     const { next, withheld } = await restored(tier)
@@ -96,11 +118,7 @@ describe('A topic with remote.storage.enable=false', () => {
       assert.ok(!kept.some((body) => isUploaded(tier, body.trim())))
       if (isBack) tier.topic('orders')
       await tier.clock.advance(60_000)
-      const runs = tier.store.segments.runsOf({ topic: 'orders', queueId: 0 })
-      assert.deepEqual(
-        runs.map(({ segment }) => segment.isRemote),
-        [true, isBack],
-      )
+      assert.deepEqual(remoteRuns(tier, 'orders'), [true, isBack])
       const { next, withheld } = await restored(tier)
       assert.deepEqual(
         [withheld, await next.bodies('orders')],
@@ -127,10 +145,128 @@ describe('A topic with remote.storage.enable=false', () => {
       ['home-', 'gone-', 'late-'].filter((text) => isUploaded(tier, text)),
       [],
     )
-    for (const topic of ['freed', 'away'])
-      assert.ok(tier.store.segments.runsOf({ topic, queueId: 0 }).every((run) => run.segment.isRemote))
+    assert.deepEqual([remoteRuns(tier, 'freed'), remoteRuns(tier, 'away')], [[true], [true]])
     const { next } = await restored(tier)
     assert.deepEqual([await next.bodies('freed'), await next.bodies('away')], bodies)
+  })
+
+  it('is not uploaded by a group that gets it below level 12', async () => {
+    const tier = new TestTier({ tier: { deleteDelayMs: 10 ** 9 } })
+    const { features } = tier.store
+    features.admit({ ...RELEASE, level: 11 })
+    tier.topic('home', LOCAL)
+    await tier.send('home', 1)
+    const away = await tier.send('away', 1)
+    await tier.clock.advance(SNAPSHOT_MS)
+    assert.equal(isUploaded(tier, 'home-'), false)
+    assert.match(tier.status.problem ?? '', /local-topics needs feature level 12.*cluster upgrade/)
+    features.upgrade(12)
+    await tier.send('home', 1)
+    const { next } = await restored(tier)
+    assert.deepEqual([isUploaded(tier, 'home-'), await next.bodies('away')], [false, away])
+    assert.ok(next.store.features.state.used.includes('local-topics'))
+  })
+
+  for (const isSorted of [false, true])
+    it(`keeps its copies in ${isSorted ? 'segments' : 'the log'} after its deletion, unlike another topic`, async () => {
+      let tier = newTier()
+      tier.topic('away')
+      const properties = { TIMER_DELIVER_MS: String(tier.clock.nowMs() + 3_600_000) }
+      tier.test.put({ topic: 'home', body: 'home-timer', properties })
+      tier.test.put({ topic: 'home', body: 'home-delay', properties: { DELAY: '17' } })
+      for (const topic of ['home', 'away']) await sendDead(tier, topic)
+      if (isSorted) await tier.offload()
+      for (const topic of ['home', 'away']) await remove(tier, topic)
+      await tier.clock.advance(SNAPSHOT_MS)
+      await sendDead(tier, 'home', 'home-late')
+      tier = await tier.restart()
+      await tier.offload()
+      tier.topic('home')
+      await sendDead(tier, 'home', 'new-dead')
+      const { next, withheld } = await restored(tier)
+      assert.deepEqual(
+        [isUploaded(tier, 'home-'), withheld, await next.bodies(DEAD)],
+        [false, ['home (deleted)'], ['away-dead', 'new-dead']],
+      )
+    })
+
+  it('is forgotten after its deletion when its last copy is gone', async () => {
+    const tier = newTier()
+    for (const topic of ['home', 'away']) await sendDead(tier, topic)
+    await tier.offload()
+    await remove(tier, 'home')
+    await tier.clock.advance(SNAPSHOT_MS)
+    assert.equal(tier.broker.policies.localTopics().size, 1)
+    await remove(tier, DEAD)
+    await sendDead(tier, 'away')
+    await tier.offload()
+    await tier.clock.advance(60_000)
+    assert.deepEqual(
+      [tier.broker.policies.localTopics().size, remoteRuns(tier, DEAD), isUploaded(tier, 'home-')],
+      [0, [true], false],
+    )
+  })
+
+  it('does not leave in the part of a run that was cut off', async () => {
+    const tier = newTier()
+    for (const topic of ['home', 'away']) await sendDead(tier, topic)
+    await tier.offload()
+    const [run = assert.fail()] = tier.store.segments.runsOf({ topic: DEAD, queueId: 0 })
+    tier.broker.policies.delete('home')
+    const cut = { ...run.segment, runs: partOf(run, 1, 2) }
+    assert.deepEqual([run.segment, cut].map(tier.broker.keeper.rules().mayHaveLocal), [false, true])
+  })
+
+  it('needs no new stand-ins after a restart', async () => {
+    const first = newTier()
+    for (const topic of ['home', 'away']) await sendDead(first, topic)
+    await first.offload()
+    await first.clock.advance(60_000)
+    const keys = segmentKeys(first)
+    const tier = await first.restart()
+    const away = await tier.send('away', 1)
+    const { next, withheld } = await restored(tier)
+    assert.deepEqual(
+      [segmentKeys(tier), withheld, await next.bodies(DEAD), await next.bodies('away')],
+      [keys, ['home'], ['away-dead'], away],
+    )
+  })
+
+  it('lets snapshots continue while a block of dead letters waits for its repair', async () => {
+    const tier = newTier()
+    await tier.clock.advance(SNAPSHOT_MS)
+    tier.setOutage(true)
+    for (const topic of ['home', 'away']) await sendDead(tier, topic)
+    await tier.offload()
+    const { damage, segments } = tier.store
+    const [run = assert.fail()] = segments.runsOf({ topic: DEAD, queueId: 0 })
+    const flip = (): void => tier.disk.corrupt(segments.remote.pathOf(run.segment), 100, 1)
+    damage.hasReplicas = () => true
+    flip()
+    tier.setOutage(false)
+    await tier.send('away', 1)
+    await tier.clock.advance(30_000)
+    const keys = segmentKeys(tier)
+    await tier.clock.advance(SNAPSHOT_MS)
+    const { snapshot } = (await tier.published()).manifest
+    assert.deepEqual(
+      [snapshot?.withheld, snapshot?.log.end, segmentKeys(tier)],
+      [[DEAD], tier.store.log.end, keys],
+    )
+    flip()
+    segments.damage.delete(run, run)
+    assert.deepEqual(await (await restored(tier)).next.bodies(DEAD), ['away-dead'])
+  })
+
+  it('costs a store without one nothing', async () => {
+    const tier = new TestTier()
+    tier.store.features.use(TOPIC_RULES)
+    await tier.send('gone', 1)
+    await remove(tier, 'gone')
+    await tier.clock.advance(SNAPSHOT_MS)
+    const { pieces = [] } = (await tier.published()).manifest.snapshot?.log ?? {}
+    assert.deepEqual(new Set(pieces.map(({ withheld }) => withheld)), new Set([undefined]))
+    assert.ok(!tier.store.features.state.used.includes('local-topics'))
   })
 
   it('loses nothing to its local retention or a full disk [sweep]', async () => {

@@ -41,6 +41,7 @@ export const LEVELS: Readonly<Record<string, number>> = {
   'undecided-runs': 12,
   'queue-rules': 12,
   'topic-rules': 12,
+  'local-topics': 12,
   'wide-offsets': 12,
 }
 
@@ -143,6 +144,8 @@ export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unkno
     await broker.restart({ settings: { amqpManagementPort: undefined } })
   },
   'topic-rules': (broker) =>
+    new TestCli(broker).json('topic', 'create', TOPIC, '--config', 'ternmq.retention.by.record.time=true'),
+  'local-topics': (broker) =>
     new TestCli(broker).json('topic', 'create', TOPIC, '--config', 'remote.storage.enable=false'),
   'wide-offsets': async (broker) => {
     await produceSingly(broker, Date.now())

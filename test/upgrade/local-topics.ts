@@ -72,7 +72,7 @@ async function run(t: TestContext): Promise<void> {
   await cli.json('cluster', 'upgrade', '--yes')
   assert.match((await cli.run('doctor')).out, /still\s+uploaded:\s+again,\s+copied,\s+untouched/)
   assert.deepEqual([await reported(), await uploaded('first')], [['true', 'true', 'true'], TOPICS])
-  assert.ok(!formatOf(broker).used.includes('topic-rules'))
+  assert.ok(!formatOf(broker).used.includes('local-topics'))
 
   await cli.json('topic', 'create', 'again', '--config', `${NAME}=false`)
   await cli.json('topic', 'create', 'untouched', '--config', 'flush.ms=5000')

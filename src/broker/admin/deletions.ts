@@ -16,6 +16,8 @@ import type { AnnouncedDeletions } from '../metadata/announced-deletions.ts'
 import { isMarkName, markNameOf, popMarkNameOf } from '../metadata/deletion-marks.ts'
 import type { DeletionListener, StoredTable } from '../metadata/metadata.ts'
 import type { Replication } from '../replication/replication.ts'
+import { rememberLocal } from '../retention/deleted-local-topics.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
 import { DeletionPlan, mayHaveRetries, type PlanParts } from './deletion-plan.ts'
@@ -37,6 +39,7 @@ interface Broker extends PlanParts {
   readonly features: readonly BrokerFeature[]
   readonly tables: readonly StoredTable[]
   readonly announcedDeletions: AnnouncedDeletions
+  readonly policies: TopicPolicies
   readonly replication: Replication | undefined
 }
 
@@ -284,12 +287,13 @@ export class Deletions implements BrokerFeature {
   }
 
   #removeTogether(names: readonly string[]): void {
-    const { announcedDeletions, mappings, offsets, store, topics } = this.#broker
+    const { announcedDeletions, mappings, offsets, policies, store, topics } = this.#broker
     const listeners = this.#listeners
     for (const name of names) mappings.delete(name)
     topics.deleteAll(names.filter((name) => topics.get(name) || store.queues.has(name)))
     for (const name of names) {
       for (const group of offsets.groupsOf(name)) this.#forgetPops({ group, topic: name })
+      rememberLocal(policies, store, name)
       for (const listener of listeners) listener.topicDeleted?.(name)
       announcedDeletions.delete(name)
     }

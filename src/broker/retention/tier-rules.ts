@@ -1,4 +1,4 @@
-import { TOPIC_RULES } from '../../base/release.ts'
+import { LOCAL_TOPICS } from '../../base/release.ts'
 import { hasCopies } from '../../protocol/model/copy-topics.ts'
 import { isHostTopic, isSystemTopic, QUEUES_TOPIC, SystemTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
@@ -32,10 +32,10 @@ export function tierRulesOf({ policies, sizes, store }: Parts): TierRules {
   const protects = (topic: string): boolean =>
     !isSystemTopic(topic) || isHostTopic(topic) || CLIENT_TOPICS.includes(topic)
   const local = policies.localTopics()
-  const isUsed = store.features.state.used.includes(TOPIC_RULES.name)
+  const isUsed = local.size > 0 || store.features.state.used.includes(LOCAL_TOPICS.name)
   // retries, dead letters and timers of all topics share their queues
-  const mayBeLocal = (topic: string): boolean =>
-    local.size > 0 && (local.has(topic) || hasCopies(topic) || topic === TRACE_TOPIC)
+  const isMixed = (topic: string): boolean => hasCopies(topic) || topic === TRACE_TOPIC
+  const mayBeLocal = (topic: string): boolean => local.size > 0 && (local.has(topic) || isMixed(topic))
   const leaves = (topic: string): boolean =>
     protects(topic) && !policies.of(topic).isCompacted && !mayBeLocal(topic)
   const { last } = sizes
@@ -47,8 +47,9 @@ export function tierRulesOf({ policies, sizes, store }: Parts): TierRules {
     // the other queue of the engine is its journal
     isTiered: ({ queueId, topic }: TopicQueue) => (topic === QUEUES_TOPIC ? queueId === 0 : leaves(topic)),
     mayHaveLocal: ({ layout, runs }) =>
-      runs.some(({ topic }) => mayBeLocal(topic)) ||
-      (isUsed && new Set(runs.map(({ index }) => index)).size < layout.runCount),
+      isUsed &&
+      (runs.some(({ isCut, topic }) => mayBeLocal(topic) || (isCut && isMixed(topic))) ||
+        new Set(runs.map(({ index }) => index)).size < layout.runCount),
     classOf: (topic, shared = TIERED_CLASS) => {
       if (protects(topic) && mayBeLocal(topic)) return `${shared} on disk`
       if (!leaves(topic)) return undefined

@@ -1,3 +1,4 @@
+import { type Feature, LOCAL_TOPICS, TOPIC_RULES } from '../../base/release.ts'
 import { readInteger, readText } from '../../protocol/json/json-fields.ts'
 import { LOCAL_MARK } from '../../protocol/model/remote-storage.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
@@ -160,8 +161,8 @@ export class TopicPolicies {
   switchTimeType: (topic: string) => TimeSwitches = () => new Map()
   /** Called after a setting of `ADOPTABLE` was set or removed. */
   onRetentionSet: (topic: string, name: string) => void = () => undefined
-  /** Called before settings are stored that need the feature `topic-rules`. */
-  useRules: () => void = () => undefined
+  /** Called before settings are stored that need a feature. */
+  useFeature: (feature: Feature) => void = () => undefined
   readonly #level: () => number
   readonly #adoptedForms = new WeakMap<TopicPolicy, TopicPolicy>()
 
@@ -179,6 +180,7 @@ export class TopicPolicies {
     return new Set(this.table.all.keys())
   }
 
+  /** Includes the names from `deletedNameOf`. */
   localTopics(): Set<string> {
     const topics = new Set<string>()
     for (const [topic, { isLocal }] of this.table.all) if (isLocal) topics.add(topic)
@@ -219,7 +221,8 @@ export class TopicPolicies {
     // an adoption outlives its setting, as the start offsets do
     const adopted = [...new Set([...before.adopted, ...given.filter((name) => configs.has(name))])]
     let next = policyOf(configs, before.timeSwitches, adopted)
-    if (next.isLocal || isByRecordTime(configs)) this.useRules()
+    if (next.isLocal) this.useFeature(LOCAL_TOPICS)
+    if (isByRecordTime(configs)) this.useFeature(TOPIC_RULES)
     if (next.hasAppendTime !== before.hasAppendTime)
       next = policyOf(configs, this.switchTimeType(topic), adopted)
     if (configs.size + next.timeSwitches.size + adopted.length === 0) this.delete(topic)

@@ -1,5 +1,5 @@
 // Topics with `remote.storage.enable=false` (docs/internals/tiering.md#local-topics).
-import { TOPIC_RULES } from '../../base/release.ts'
+import { LOCAL_TOPICS } from '../../base/release.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../../protocol/model/remote-storage.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
@@ -14,7 +14,7 @@ export function hasIgnoredFalse(configs: Settings): boolean {
 /** The settings for tools. They lack a `false` without effect, so that a tool does not write it back. */
 export function shownSettings({ features, isTiered }: Store, configs: Settings): Settings {
   const hidden =
-    isTiered && features.allows(TOPIC_RULES) && hasIgnoredFalse(configs) ? REMOTE_STORAGE : LOCAL_MARK
+    isTiered && features.allows(LOCAL_TOPICS) && hasIgnoredFalse(configs) ? REMOTE_STORAGE : LOCAL_MARK
   return configs.has(hidden) ? new Map([...configs].filter(([name]) => name !== hidden)) : configs
 }
 
@@ -28,7 +28,7 @@ export function withLocalMark(
   next: Settings,
   { before, named, seen }: { before: Settings; seen: Settings; named?: readonly string[] | undefined },
 ): Settings {
-  const isSet = features.allows(TOPIC_RULES) && (named?.includes(REMOTE_STORAGE) || !isFalseIn(seen))
+  const isSet = features.allows(LOCAL_TOPICS) && (named?.includes(REMOTE_STORAGE) || !isFalseIn(seen))
   const marked = new Map(next)
   if (isFalseIn(next) && (isSet || before.has(LOCAL_MARK))) marked.set(LOCAL_MARK, 'true')
   else marked.delete(LOCAL_MARK)

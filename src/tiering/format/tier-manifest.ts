@@ -92,6 +92,13 @@ export interface SnapshotBase extends Pick<SavedLog, 'deletedTopics' | 'queueSta
   readonly segments?: SegmentList | undefined
   /** The copies of the segments without an `object`, by name. A restore downloads them. */
   readonly copies: Readonly<Record<string, SegmentCopy>>
+  /** The names of the stand-ins among them, by the segment that they replace. Only the next owner reads this. */
+  readonly standIns?: Readonly<Record<string, SavedStandIn>> | undefined
+}
+
+export interface SavedStandIn {
+  readonly names: readonly string[]
+  readonly withheld: readonly string[]
 }
 
 export interface SegmentCopy extends StoredObject {

@@ -1,4 +1,3 @@
-import { TOPIC_RULES } from '../../base/release.ts'
 import { sideBySide } from '../../base/side-by-side.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { LogBytes } from '../../store/commit-log/whole-records.ts'
@@ -34,7 +33,7 @@ export class LogArchive {
   plan(end: number): Range[] {
     const { files, minOffset } = this.#store.log
     const kept = this.pieces.filter(
-      ({ from, withheld = [] }) => from >= minOffset && !lacksUploadable(this.#broker, withheld, from),
+      ({ from, withheld = [] }) => from >= minOffset && !lacksUploadable(this.#broker, withheld),
     )
     const lastFileAt = files.startOf(kept.at(-1)?.from ?? 0)
     const firstSmall = kept.findLastIndex(({ bytes, from }) => bytes >= SMALL_BYTES || from < lastFileAt) + 1
@@ -59,7 +58,7 @@ export class LogArchive {
   }
 
   #prepare({ end, from }: Range, open: OpenFiles): () => Promise<void> {
-    const { damage, features, log } = this.#store
+    const { damage, log } = this.#store
     const check = (chunk: Buffer, at: number): void => {
       if (this.#store.isOpen && log.files.has(from)) log.files.check?.verify(chunk, from + at)
       damage.refuseWaiting(from, end)
@@ -67,16 +66,15 @@ export class LogArchive {
     const part = this.partOf({ from, end }, open)
     const file = this.#fileOf(from, open)
     const withholding = new Withholding(this.#broker, from)
-    const isPlain = !withholding.isNeeded || !features.state.used.includes(TOPIC_RULES.name)
     const read: FilePart['read'] = async (target, at) => {
       check(target.fill(0, await part.read(target, at)), at)
       withholding.apply(target, from + at, file)
       return target.length
     }
     return async () => {
-      const stored = isPlain
-        ? await this.#writer.parts('log', [part], check)
-        : { ...(await this.#writer.parts('log', [{ ...part, read }])), withheld: [...withholding.topics] }
+      const stored = withholding.isNeeded
+        ? { ...(await this.#writer.parts('log', [{ ...part, read }])), withheld: [...withholding.topics] }
+        : await this.#writer.parts('log', [part], check)
       this.pieces = [...this.pieces, { from, ...stored }].sort((one, other) => one.from - other.from)
     }
   }

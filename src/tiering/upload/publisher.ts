@@ -18,6 +18,7 @@ import { SegmentUploads } from './segment-uploads.ts'
 import { Snapshots } from './snapshots.ts'
 import { StandIns } from './stand-ins.ts'
 import { Sweeper } from './sweeper.ts'
+import { forgettingDeleted } from './withholding.ts'
 
 /** Limits of one step. Its files stay open, and nothing is freed before it ends. */
 const STEP_BYTES = 512 * 1024 * 1024
@@ -162,6 +163,7 @@ export class Publisher {
 
   /** Publishes the store as it is now. @returns false if it has only come closer to that */
   async publishSnapshot(): Promise<boolean> {
+    const forget = forgettingDeleted(this.#parts.broker)
     if (await this.#uploadAhead()) return false
     const { manifest } = this.published
     const last = manifest.snapshot
@@ -170,6 +172,7 @@ export class Publisher {
     )
     if (!last || contentOf(last) !== contentOf(snapshot))
       await this.#publish({ ...this.published, base, manifest: { ...manifest, snapshot } })
+    forget(snapshot)
     return true
   }
 
@@ -232,6 +235,7 @@ export class Publisher {
   /** Uploads a part of what a snapshot needs, if that is too much for one step. @returns whether it has */
   async #uploadAhead(): Promise<boolean> {
     const { host, store } = this.#parts.broker
+    await this.#standIns.recall(this.#parts.bucket, this.published.base)
     this.#standIns.prune(this.sweeper.lost)
     const replaced = this.#standIns.missing
     const step = firstOf(replaced, ({ bytes }) => bytes)

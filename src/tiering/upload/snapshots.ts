@@ -13,7 +13,7 @@ import type { FilePart, ObjectWriter } from './object-writer.ts'
 import { OpenFiles } from './open-files.ts'
 import { queueStartsOf } from './queue-starts.ts'
 import type { SegmentUploads } from './segment-uploads.ts'
-import type { StandIns } from './stand-ins.ts'
+import { type StandIns, savedOf } from './stand-ins.ts'
 
 const COMMIT_MS_MAX = 5000
 const TAIL_BYTES = 4096
@@ -95,7 +95,7 @@ export class Snapshots {
           (each) => replaced.get(each.name)?.map(({ entry }) => entry) ?? each,
         ),
       }
-      const base = { ...facts, segments, copies }
+      const base = { ...facts, segments, copies, standIns: savedOf(replaced) }
       this.#last = { base, facts, logStart, key: await writer.sparedDocument(base) }
     }
     const topics = new Set([...saved, ...archive.pieces].flatMap(({ withheld = [] }) => withheld))

@@ -1,13 +1,16 @@
 import { StoreMoved } from '../../backup/live-log.ts'
+import type { Bucket } from '../../base/bucket.ts'
 import { groupedBy } from '../../base/lists.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import { byDirectory, entryOf, type ManifestEntry } from '../../store/segments/manifest.ts'
+import { AwaitsRepair } from '../../store/commit-log/log-damage.ts'
+import { byDirectory, entryOf, type ManifestEntry, segmentOf } from '../../store/segments/manifest.ts'
 import { isUndecided, partOf, type Run, type Segment } from '../../store/segments/run.ts'
 import type { SegmentWriter } from '../../store/segments/segment-writer.ts'
-import type { SegmentCopy } from '../format/tier-manifest.ts'
+import { ObjectFault, orFault, readDirectory } from '../format/manifest-log.ts'
+import type { SegmentCopy, SnapshotBase } from '../format/tier-manifest.ts'
 import type { SegmentUploads } from './segment-uploads.ts'
 import { lacksUploadable, Withholding } from './withholding.ts'
 
@@ -21,6 +24,7 @@ export class StandIns {
   readonly #broker: Broker
   readonly #uploads: SegmentUploads
   readonly #known = new Map<Segment, StandIn>()
+  #hasRecalled = false
 
   constructor(broker: Broker, uploads: SegmentUploads) {
     this.#broker = broker
@@ -36,11 +40,32 @@ export class StandIns {
     return this.#uploads.withheld.filter((segment) => !this.#known.has(segment))
   }
 
+  /** Takes over those of the former owner, once. It reads only their directories. */
+  async recall(bucket: Bucket, base: SnapshotBase | undefined): Promise<void> {
+    if (this.#hasRecalled || !base?.standIns) return
+    const entries = new Map(base.segments?.segments.map((entry) => [entry.name, entry]))
+    for (const original of this.missing) {
+      const { names = [], withheld = [] } = base.standIns[original.name] ?? {}
+      const files = []
+      for (const name of names) {
+        const [entry, copy] = [entries.get(name), base.copies[name]]
+        const read = entry && copy && (await orFault(readDirectory(bucket, copy.key, entry)))
+        if (read && !(read instanceof ObjectFault))
+          files.push({ copy, segment: segmentOf(entry, read.directory, () => false) })
+      }
+      if (files.length > 0 && files.length === names.length) this.#known.set(original, { files, withheld })
+    }
+    this.#hasRecalled = true
+  }
+
   /** Forgets those that no later snapshot can use. */
   prune(lost: Pick<ReadonlySet<string>, 'has'>): void {
+    const { damage } = this.#broker.store.segments
     const needed = new Set(this.#known.size > 0 ? this.#uploads.withheld : [])
     for (const [segment, { files, withheld }] of this.#known) {
-      const isOutdated = lacksUploadable(this.#broker, withheld, segment.layout.firstPosition)
+      const isOutdated =
+        lacksUploadable(this.#broker, withheld) &&
+        !segment.runs.some((run) => damage.stateOf(run, run) === 'waiting')
       if (isOutdated || !needed.has(segment) || files.some(({ copy }) => lost.has(copy.key)))
         this.#known.delete(segment)
     }
@@ -52,7 +77,7 @@ export class StandIns {
    */
   cut(): Map<string, { entry: ManifestEntry; copy: SegmentCopy; withheld: readonly string[] }[]> {
     const queueOf = ({ queueId, topic }: TopicQueue): string => `${topic}/${queueId}`
-    const savedOf = (original: Segment) => {
+    const cutOf = (original: Segment) => {
       const standIn = this.#known.get(original)
       if (!standIn) throw new StoreMoved('a segment has no stand-in yet')
       const valid = groupedBy(original.runs, queueOf)
@@ -64,7 +89,7 @@ export class StandIns {
         return runs.length > 0 ? { entry, copy, withheld: standIn.withheld } : []
       })
     }
-    return new Map(this.#uploads.withheld.map((segment) => [segment.name, savedOf(segment)]))
+    return new Map(this.#uploads.withheld.map((segment) => [segment.name, cutOf(segment)]))
   }
 
   /** Its file is on the disk only during the upload. */
@@ -76,7 +101,12 @@ export class StandIns {
       for (const run of original.runs) {
         writer.beginRun(run, run.from, run.note)
         if (policies.of(run.topic).isLocal && !isUndecided(run)) withholding.topics.add(run.topic)
-        else await this.#copy(run, writer, withholding)
+        else
+          await this.#copy(run, writer, withholding).catch((error) => {
+            if (!(error instanceof AwaitsRepair)) throw error
+            // the snapshots name this topic as incomplete, and `prune` ends that after the repair
+            withholding.topics.add(run.topic)
+          })
         writer.endRun(run, run.end)
       }
       const files = []
@@ -97,4 +127,13 @@ export class StandIns {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
     }
   }
+}
+
+/** Returns `SnapshotBase.standIns` for a cut. */
+export function savedOf(cut: ReturnType<StandIns['cut']>): SnapshotBase['standIns'] {
+  const saved = [...cut].map(([name, files]) => [
+    name,
+    { names: files.map(({ entry }) => entry.name), withheld: files[0]?.withheld ?? [] },
+  ])
+  return saved.length > 0 ? Object.fromEntries(saved) : undefined
 }

@@ -1,4 +1,6 @@
+import { LOCAL_TOPICS } from '../../base/release.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { deletedLocalTopics, deletedNameOf } from '../../broker/retention/deleted-local-topics.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { ProducerMark } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
@@ -9,6 +11,7 @@ import { passAll } from '../../store/commit-log/log-gap.ts'
 import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import { type LogBytes, lastWhole } from '../../store/commit-log/whole-records.ts'
 import { TRACE_TOPIC } from '../../store/segments/run.ts'
+import type { Snapshot } from '../format/tier-manifest.ts'
 
 const ORIGINS = [PropertyName.REAL_TOPIC, PropertyName.RETRY_TOPIC, PropertyName.DLQ_ORIGIN_TOPIC]
 const READ_BYTES = 256 * 1024
@@ -21,11 +24,22 @@ export class Withholding {
   readonly topics = new Set<string>()
   readonly #local: ReadonlySet<string>
   readonly #deletions: ReadonlyMap<string, number>
+  readonly #deletedLocal: ReturnType<typeof deletedLocalTopics>
 
-  /** @param from log offset of the first record. A topic that was deleted after it may have been local */
-  constructor({ policies, store }: Broker, from: number) {
+  /**
+   * @param from log offset of the first record. A topic that was deleted after it may have been local
+   * @throws MqError notSupported if the catalogue has brought a local topic to a group below its level
+   */
+  constructor({ policies, store, topics }: Broker, from: number) {
     this.#local = policies.localTopics()
-    this.#deletions = new Map([...store.deletions.all].filter(([, end]) => end > from))
+    if (this.#local.size > 0) store.features.use(LOCAL_TOPICS)
+    const isUsed = store.features.state.used.includes(LOCAL_TOPICS.name)
+    this.#deletions = new Map(isUsed ? [...store.deletions.all].filter(([, end]) => end > from) : [])
+    this.#deletedLocal = deletedLocalTopics(policies)
+    // retries go on after the deletion. Only a later topic of the name makes their age matter
+    for (const [topic, deletion] of this.#deletedLocal)
+      if (!topics.get(topic) && (store.deletions.all.get(topic) ?? 0) <= deletion.logEnd)
+        deletion.atMs = Number.POSITIVE_INFINITY
   }
 
   get isNeeded(): boolean {
@@ -45,11 +59,17 @@ export class Withholding {
     properties.read(buffer, record.propertiesAt, record.propertiesEnd)
     // without its marker, a transaction would stay open
     if (bodyAt === bodyEnd && mark.read(properties) && mark.isMarker) return false
-    const origin = isOwn
-      ? topic
-      : ORIGINS.map((name) => properties.optionalText(name) ?? '').find((each) => this.#local.has(each))
+    const origins = isOwn ? [topic] : ORIGINS.map((name) => properties.optionalText(name) ?? '')
+    const origin = origins.map((each) => this.#nameAt(record, each)).find((each) => this.#local.has(each))
     if (origin !== undefined) this.topics.add(origin)
     return origin !== undefined
+  }
+
+  /** The name of the policy that an origin had for a record. */
+  #nameAt({ bornTimestampMs, physicalOffset }: RecordScan, origin: string): string {
+    const deletion = this.#deletedLocal.get(origin)
+    const isOld = deletion && (physicalOffset < deletion.logEnd || bornTimestampMs <= deletion.atMs)
+    return isOld ? deletedNameOf(origin) : origin
   }
 
   /** Replaces these records in a chunk of the log. Damaged parts become zeros, because their topic is unknown. */
@@ -68,13 +88,21 @@ export class Withholding {
   }
 }
 
-/** Whether an object lacks messages that the bucket may have by now. @param from a log offset within it */
-export function lacksUploadable(
-  { policies, store }: Broker,
-  withheld: readonly string[],
-  from: number,
-): boolean {
-  return withheld.some(
-    (topic) => !policies.of(topic).isLocal && (store.deletions.all.get(topic) ?? 0) <= from,
-  )
+/** Whether an object lacks messages that the bucket may have by now. */
+export function lacksUploadable({ policies }: Broker, withheld: readonly string[]): boolean {
+  return withheld.some((topic) => !policies.of(topic).isLocal)
+}
+
+/** Call it before a cut. @returns forgets the deleted local topics of which that snapshot has met no copy */
+export function forgettingDeleted(broker: Broker): (snapshot: Snapshot) => void {
+  const { policies, scope } = broker
+  const before = deletedLocalTopics(policies)
+  return ({ log, withheld = [] }) => {
+    if (before.size === 0 || scope.isClosed || lacksUploadable(broker, withheld)) return
+    for (const [topic, { atMs, logEnd }] of deletedLocalTopics(policies)) {
+      const isMet = withheld.includes(topic) || withheld.includes(deletedNameOf(topic))
+      if (!isMet && logEnd <= log.end && before.get(topic)?.atMs === atMs)
+        policies.delete(deletedNameOf(topic))
+    }
+  }
 }
