@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RELEASE, TOPIC_RULES } from '../base/release.ts'
+import { TestPops } from '../broker/test-kit/test-pops.ts'
 import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
 import { dlqTopicOf, SystemTopic } from '../protocol/model/names.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../protocol/model/remote-storage.ts'
@@ -54,6 +55,25 @@ async function restored(tier: TestTier) {
 }
 
 describe('A topic with remote.storage.enable=false', () => {
+  it('keeps the retries of pops out of the bucket, unlike a topic whose name ends with its own', async () => {
+    const tier = newTier()
+    for (const topic of ['home', 'my_home']) {
+      await tier.test.send({ topic: tier.test.topic(topic, 1).name, body: `popped from ${topic}` })
+      const pops = new TestPops(tier.test, { topic, invisibleMs: 5000 })
+      for (let round = 0; round < 3; round++) {
+        assert.deepEqual(await pops.bodies(), [`popped from ${topic}`])
+        await tier.clock.advance(SNAPSHOT_MS)
+      }
+    }
+    await tier.offload()
+    assert.equal(isUploaded(tier, 'popped from home'), false)
+    const { next } = await restored(tier)
+    const retries = next.broker.topics
+      .all()
+      .filter(({ name }) => name.endsWith('my_home') && name !== 'my_home')
+    assert.equal((await next.bodies(retries[0]?.name ?? '')).length, 3)
+  })
+
   it('stays on the disk, and a restore continues after its offsets', async () => {
     const tier = newTier()
     const [home, away]: [string[], string[]] = [[], []]

@@ -7,6 +7,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { withheldFormOf } from '../../protocol/message/withheld-record.ts'
 import { hasCopies } from '../../protocol/model/copy-topics.ts'
+import { isRetryTopic, poppedTopicOf } from '../../protocol/model/names.ts'
 import { passAll } from '../../store/commit-log/log-gap.ts'
 import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import { type LogBytes, lastWhole } from '../../store/commit-log/whole-records.ts'
@@ -59,7 +60,7 @@ export class Withholding {
     properties.read(buffer, record.propertiesAt, record.propertiesEnd)
     // without its marker, a transaction would stay open
     if (bodyAt === bodyEnd && mark.read(properties) && mark.isMarker) return false
-    const origins = isOwn ? [topic] : ORIGINS.map((name) => properties.optionalText(name) ?? '')
+    const origins = isOwn ? [topic] : originsOf(topic)
     const origin = origins.map((each) => this.#nameAt(record, each)).find((each) => this.#local.has(each))
     if (origin !== undefined) this.topics.add(origin)
     return origin !== undefined
@@ -86,6 +87,19 @@ export class Withholding {
     }
     chunk.fill(0, placeOf(walk.end))
   }
+}
+
+/** The topics from which the copy in `properties` may come. The retry of a pop has its origin only in its topic's name. */
+function originsOf(topic: string): string[] {
+  const named = ORIGINS.map((name) => properties.optionalText(name) ?? '')
+  const group = properties.optionalText(PropertyName.TERN_RETRY_GROUP)
+  const popped = [topic, ...named].filter(isRetryTopic).flatMap((retry) => {
+    if (group !== undefined) return poppedTopicOf(group, retry)
+    if (properties.find(PropertyName.FIRST_POP_TIME) < 0) return []
+    // older releases did not note the group, so each separator may end it
+    return Array.from(retry.matchAll(/[_+]/g), ({ index }) => retry.slice(index + 1))
+  })
+  return [...named, ...popped]
 }
 
 /** Whether an object lacks messages that the bucket may have by now. */
