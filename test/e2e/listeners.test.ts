@@ -113,22 +113,35 @@ it('SIGHUP imports the password file into several groups, also an earlier conten
   write('ann')
   const settings = { listenPort: 0, httpPort: 0, grpcServerPort: 0, mqttListenPort: 0, mqttPasswordFile }
   const broker = await BrokerProcess.create(t, { settings, args: ['--shards', '2'] })
-  const server = broker.spawn()
+  let server = broker.spawn()
   // only the supervisor has a NameServer
-  const { mqttAddresses } = await server.logged('ready', 'namesrv')
+  let { mqttAddresses } = await server.logged('ready', 'namesrv')
   const importCount = (): number => server.stdout.split(/mqttPasswordFile (?:is )?imported/).length
   const logsIn = (username: string): Promise<boolean> =>
     connectAsync(`mqtt://${mqttAddresses}`, { username, password: 'secret', reconnectPeriod: 0 }).then(
       (client) => client.endAsync().then(() => true),
       () => false,
     )
-  for (const users of [['ann', 'bob'], ['ann'], ['ann', 'bob']]) {
+  for (const users of [['ann', 'bob'], ['ann'], ['ann', 'bob'], []]) {
     write(...users)
     const before = importCount()
     server.signal('SIGHUP')
     await server.reached(() => importCount() >= before + 2, 'importing at both groups')
-    assert.deepEqual([await logsIn('ann'), await logsIn('bob')], [true, users.includes('bob')])
+    assert.deepEqual(
+      [await logsIn('ann'), await logsIn('bob')],
+      [users.includes('ann'), users.includes('bob')],
+    )
   }
+  await broker.stop()
+  assert.doesNotMatch(server.stdout, /has failed/)
+
+  write('ann', 'bob')
+  server = broker.spawn()
+  mqttAddresses = (await server.logged('ready', 'namesrv')).mqttAddresses
+  await server.reached(() => importCount() > 1, 'importing at the start')
+  assert.equal(await logsIn('ann'), false)
+  server.signal('SIGHUP')
+  await eventually(async () => (await logsIn('ann')) && logsIn('bob'))
   await broker.stop()
   assert.doesNotMatch(broker.process.stdout, /has failed/)
 })

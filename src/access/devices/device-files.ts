@@ -86,42 +86,61 @@ export class DeviceFiles {
 
   /** Reads the file again: a member that has run for long must not bring back the users of its start. */
   async #importing(
-    { catalogue, devices, host }: Broker,
+    broker: Broker,
     runner: StepRunner,
     kind: DeviceFileKind,
     { isReload, isReplica }: Occasion,
   ): Promise<void> {
+    const { devices, host } = broker
     const file = fileOf(this.#disk, this.#settings, kind)
     const stamp = stampOf(this.#disk, file)
-    const [digest = '', modifiedMs] = stamp.split(' ')
-    const [lastDigest, lastMs, lastGroup, ...former] = devices[kind].fileStamp?.split(' ') ?? []
+    const [digest = ''] = stamp.split(' ')
+    const isLast = devices[kind].fileStamp?.startsWith(digest) === true
     // an edit and a signal are a command, like `device import`. A signal alone may come from logrotate
     const isEdit = isReload && digest !== this.#known.get(kind)
-    if (digest === lastDigest) {
+    // a start may have left out some users of the last file
+    if (
+      isLast &&
+      !(isReload && kind === 'passwords' && (await hasDeleted(devices.passwords, runner, file)))
+    ) {
       this.#known.set(kind, digest)
       if (isReload) host.log.info({ file: file.path }, `${SETTING_OF[kind]} is imported already`)
       return
     }
-    if (catalogue.isJoined && lastDigest === '')
-      throw new MqError(
-        'badSetting',
-        `${file.path} would replace the ${kind} that commands have set for the cluster`,
-      )
-    // a copy of an old file has a new time. Only the group with the newest file can have undone an edit
-    const isFormer = !isEdit && former.includes(digest) && lastGroup !== catalogue.group
-    const isOlder = Number(modifiedMs) < Number(lastMs) || isFormer
-    if ((isReplica || catalogue.isJoined) && isOlder)
-      throw new MqError(
-        'badSetting',
-        `${file.path} is older than the file that the group has imported. Update it`,
-      )
+    if (!isLast && !this.#mayReplace(broker, kind, stamp, { isEdit, isReplica })) return
     const read = await runner.run(readingDeviceFile(kind, file))
     const { entries } = read
     if (isReload) this.#logRemarks(kind, read)
-    if (kind === 'passwords' && !isEdit) this.#leaveOutDeleted(devices.passwords, entries)
-    const counts = await devices[kind].import(entries, { prunes: true, fileStamp: stamp, reach: 'here' })
+    else if (kind === 'passwords') this.#leaveOutDeleted(devices.passwords, entries)
+    const fileStamp = isLast ? undefined : stamp
+    const counts = await devices[kind].import(entries, { prunes: true, fileStamp, reach: 'here' })
     this.#known.set(kind, digest)
     host.log.info({ file: file.path, ...counts }, `${SETTING_OF[kind]} imported`)
+  }
+
+  /** @throws MqError badSetting if the operator must act */
+  #mayReplace(
+    { catalogue, devices, host }: Broker,
+    kind: DeviceFileKind,
+    stamp: string,
+    { isEdit, isReplica }: Record<'isEdit' | 'isReplica', boolean>,
+  ): boolean {
+    const path = this.#settings[SETTING_OF[kind]]
+    const [digest = '', modifiedMs] = stamp.split(' ')
+    const [lastDigest, lastMs, group, ...former] = devices[kind].fileStamp?.split(' ') ?? []
+    if (catalogue.isJoined && lastDigest === '')
+      throw new MqError(
+        'badSetting',
+        `${path} would replace the ${kind} that commands have set for the cluster`,
+      )
+    if ((isReplica || catalogue.isJoined) && Number(modifiedMs) < Number(lastMs))
+      throw new MqError('badSetting', `${path} is older than the file that the group has imported. Update it`)
+    // a copy of an old file has a new time. Only the group with the newest file can have undone an edit
+    if (isEdit || !former.includes(digest) || group === catalogue.group) return true
+    const advice =
+      'is skipped, because another group has replaced this content. That group or ternmq device import can bring it back'
+    host.log.warn({ file: path, group }, `${SETTING_OF[kind]} ${advice}`)
+    return false
   }
 
   #leaveOutDeleted(users: Broker['devices']['passwords'], entries: DeviceFile['entries']): void {
@@ -130,7 +149,7 @@ export class DeviceFiles {
     if (deleted.length > 0)
       this.#log.warn(
         { user: deleted[0], count: deleted.length },
-        'a start does not add device users that the cluster has deleted. Use ternmq device import for that',
+        'a start does not add device users that the cluster has deleted. Send SIGHUP, or use ternmq device import',
       )
   }
 }
@@ -159,6 +178,15 @@ export function checkImport(
   if (file?.content.equals(content)) return stampOf(disk, file)
   checkEditable(settings, kind)
   return undefined
+}
+
+async function hasDeleted(
+  users: Broker['devices']['passwords'],
+  runner: StepRunner,
+  file: WrittenFile,
+): Promise<boolean> {
+  const { entries } = await runner.run(readingDeviceFile('passwords', file))
+  return [...entries.keys()].some((name) => users.wasDeleted(name))
 }
 
 /** The digest of a file, and the time of its last change. */
