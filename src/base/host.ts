@@ -1,3 +1,4 @@
+import type { X509Certificate } from 'node:crypto'
 import type { OpenBucket } from './bucket.ts'
 import type { Buffers } from './buffers.ts'
 import type { FileRepairs } from './file-repairs.ts'
@@ -313,12 +314,15 @@ export interface TlsCredentials {
 
 /** The revocation lists of the trusted authorities. They change while connections are open. */
 export interface Revocations {
+  /** Whether clients are checked with the certificates that they send, which a resumed session lacks. */
+  readonly needsSentChain: boolean
   /**
    * Calls `refuse` at once if the verified certificate of a peer is not accepted, or later when it is revoked.
+   * @param certificates that of the peer, and the others that it has sent
    * @returns a function to call when the connection has closed
    */
   watch(
-    certificate: { readonly issuer: string; readonly serialNumber: string },
+    certificates: readonly [X509Certificate, ...X509Certificate[]],
     peer: 'client' | 'server',
     refuse: (reason: string) => void,
   ): () => void

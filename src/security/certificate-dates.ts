@@ -9,8 +9,7 @@ type Validity = Readonly<Record<'fromMs' | 'untilMs', number>>
 /** Why certificates cannot be used at present. */
 export interface DateProblem {
   readonly reason: string
-  /** Time from which on they are valid; infinite if they never will be. */
-  readonly fromMs: number
+  readonly isDamaged?: true
 }
 
 /**
@@ -19,13 +18,13 @@ export interface DateProblem {
  * @returns undefined if one is valid, or there are none
  */
 export function dateProblemOf(pems: readonly string[], nowMs: number): DateProblem | undefined {
-  let next: DateProblem | undefined
+  let first: DateProblem | undefined
   for (const pem of pems) {
     const problem = problemOf(pem, nowMs)
     if (!problem) return undefined
-    if (!next || problem.fromMs < next.fromMs) next = problem
+    first ??= problem
   }
-  return next
+  return first
 }
 
 /** Warns in the last tenth of the validity, because some certificates and lists last for a day and others for years. */
@@ -49,12 +48,12 @@ function problemOf(pem: string, nowMs: number): DateProblem | undefined {
   let certificate: X509Certificate
   try {
     certificate = new X509Certificate(pem)
+    // throws for an unknown kind of key
+    void certificate.publicKey
   } catch (error) {
-    return { reason: `is not a certificate: ${messageOf(error)}`, fromMs: Number.POSITIVE_INFINITY }
+    return { reason: `is not a certificate: ${messageOf(error)}`, isDamaged: true }
   }
   const { validFrom, validTo } = certificate
-  if (nowMs > Date.parse(validTo))
-    return { reason: `expired on ${validTo}`, fromMs: Number.POSITIVE_INFINITY }
-  const fromMs = Date.parse(validFrom)
-  return nowMs < fromMs ? { reason: `is not valid before ${validFrom}`, fromMs } : undefined
+  if (nowMs > Date.parse(validTo)) return { reason: `expired on ${validTo}` }
+  return nowMs < Date.parse(validFrom) ? { reason: `is not valid before ${validFrom}` } : undefined
 }

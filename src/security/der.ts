@@ -4,6 +4,7 @@ import { utcText } from '../base/host/utc-text.ts'
 
 /** The first byte of a value. */
 export const Tag = {
+  BOOLEAN: 0x01,
   INTEGER: 0x02,
   BIT_STRING: 0x03,
   OCTET_STRING: 0x04,

@@ -21,6 +21,7 @@ import { TlsFiles } from './tls-files.ts'
 class Setup {
   readonly dir: string
   readonly clock = new VirtualClock(Date.UTC(2025, 5, 1))
+  readonly keyFiles = { ...keyFiles('linux') }
   readonly logged: string[] = []
 
   constructor(t: TestContext) {
@@ -34,7 +35,7 @@ class Setup {
     copyFileSync(testPemPath(`${name}.key`), join(this.dir, 'server.key'))
   }
 
-  files(given: Record<string, string> = {}, platform = 'linux'): TlsFiles {
+  files(given: Record<string, string> = {}, platform?: string): TlsFiles {
     const note = (_: object, text: string): number => this.logged.push(text)
     const log = { debug() {}, info: note, warn: note, error: note }
     const file: Record<string, string> = {
@@ -47,7 +48,7 @@ class Setup {
       return [name, text === undefined ? fallback : parse(name, text)]
     })
     const config: SecuritySettings = Object.fromEntries(values)
-    return new TlsFiles(config, { clock: this.clock, log }, keyFiles(platform))
+    return new TlsFiles(config, { clock: this.clock, log }, platform ? keyFiles(platform) : this.keyFiles)
   }
 }
 
@@ -70,7 +71,7 @@ describe('revocation lists', () => {
     const verdictOf = ({ cert }: TestCertificate): string => {
       let verdict = 'accepted'
       files.security?.server?.credentials.revocations?.watch(
-        new X509Certificate(cert),
+        [new X509Certificate(cert)],
         'client',
         (reason) => {
           verdict = /revoked|expired|no revocation list/.exec(reason)?.[0] ?? reason
@@ -101,12 +102,55 @@ describe('revocation lists', () => {
     return listener.endpoint
   }
 
-  it('do not take a delta list for a complete one', (t) => {
-    const delta = root.derList([second], undefined, true)
-    const { change, verdicts } = open(t, delta)
-    assert.doesNotMatch(verdicts(), /accepted/)
-    change(Buffer.concat([root.derList(), delta]))
-    assert.match(verdicts(), /^accepted,revoked/)
+  it('are not complete as a delta, or with an unknown critical extension', (t) => {
+    for (const id of ['2.5.29.27', '1.2.3.4']) {
+      const part = root.derList([second], undefined, id)
+      const { change, files, verdicts } = open(t, part)
+      assert.match(verdicts(), /^no revocation list,revoked/)
+      assert.match(files.warning, /CN=root is a delta, or has an unknown critical extension/)
+      change(Buffer.concat([root.derList(), part]))
+      assert.match(verdicts(), /^accepted,revoked/)
+    }
+    assert.match(open(t, root.derList([second], undefined, '2.5.29.28')).verdicts(), /^accepted,revoked/)
+  })
+
+  it('are damaged if a marker is cut off', (t) => {
+    for (let length = 1; length < 30; length++) {
+      const cut = middle.list().slice(0, length)
+      assert.throws(() => open(t, root.list() + cut), /damaged, cut off/)
+      assert.throws(() => open(t, undefined, TRUSTED + cut), /damaged, cut off/)
+    }
+  })
+
+  it('stay in use, with a warning, when the files lose them', (t) => {
+    const lost = /^the revocation list of CN=root is no longer in the files/
+    const { change, files, setup, verdicts } = open(t, middle.list() + root.list([first]))
+    change(middle.list())
+    assert.match(verdicts(), /^revoked,accepted,accepted/)
+    assert.match(files.warning, lost)
+    assert.ok(setup.logged.some((line) => lost.test(line)))
+    change(middle.list() + root.list())
+    assert.deepEqual([files.warning, verdicts().split(',')[0]], ['', 'accepted'])
+
+    const inTrust = open(t, undefined, TRUSTED + root.list([first]))
+    writeFileSync(join(inTrust.setup.dir, 'ca.pem'), TRUSTED)
+    inTrust.files.reload()
+    assert.match(inTrust.verdicts(), /^revoked,accepted/)
+    assert.match(inTrust.files.warning, lost)
+  })
+
+  it('and certificates are read again after a failure that leaves the files as they are', (t) => {
+    const { change, files, setup, verdicts } = open(t, root.list())
+    const read = t.mock.method(setup.keyFiles, 'read', () => assert.fail('EACCES'))
+    setup.logged.length = 0
+    setup.put('server-2')
+    change(root.list([first]))
+    files.reload()
+    assert.deepEqual([setup.logged.length, verdicts().split(',')[0]], [2, 'accepted'])
+    read.mock.restore()
+    files.reload()
+    assert.deepEqual([files.warning, verdicts().split(',')[0]], ['', 'revoked'])
+    assert.equal(files.security?.server?.credentials.certificate, testPem('server-2.pem'))
   })
 
   it('are read as PEM in each form, as DER, and several from one file', (t) => {
@@ -162,27 +206,63 @@ describe('revocation lists', () => {
     assert.deepEqual([files.warning, verdicts().split(',')[0]], ['', 'accepted'])
   })
 
+  function dialer(t: TestContext, at: Endpoint, maxVersion: 'TLSv1.2' | 'TLSv1.3') {
+    return ({ cert, key }: Pick<TestCertificate, 'cert' | 'key'>, session?: Buffer) => {
+      const socket = connect({
+        ...at,
+        ca: testPem('ca.pem'),
+        cert,
+        key,
+        maxVersion,
+        ...(session && { session }),
+      })
+      t.after(() => socket.destroy())
+      return socket.on('error', () => undefined)
+    }
+  }
+
+  const nameAt = (socket: TLSSocket): Promise<string> =>
+    new Promise((resolve) => {
+      socket.once('data', (name) => resolve(`${name}`)).once('close', () => resolve('closed'))
+      socket.write('?')
+    })
+
+  const successor = new TestCertificate('middle', root, true)
+  const heir = new TestCertificate('e', successor)
+  const old = { key: below.key, cert: below.cert + middle.cert }
+  const renewed = { key: heir.key, cert: heir.cert + successor.cert }
+
+  it('tell a revoked authority from its successor with the same name', async (t) => {
+    for (const trusted of [root.cert + successor.cert, root.cert + middle.cert + successor.cert]) {
+      const { files } = open(t, root.list([middle]) + successor.list(), trusted)
+      const dial = dialer(t, await listening(t, files.security), 'TLSv1.3')
+      assert.deepEqual(await Promise.all([dial(old), dial(renewed)].map(nameAt)), ['closed', 'e'])
+      assert.equal(files.warning, '')
+    }
+  })
+
+  for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const)
+    it(`apply to authorities that only the client sends, with ${maxVersion}`, async (t) => {
+      const { files, setup } = open(t, undefined, root.cert)
+      const dial = dialer(t, await listening(t, files.security), maxVersion)
+      const [stolen, kept] = [dial(old), dial(renewed)]
+      const [[session]] = await Promise.all([once(stolen, 'session'), nameAt(stolen), nameAt(kept)])
+      const resumed = dial(old, session)
+      assert.deepEqual([await nameAt(resumed), resumed.isSessionReused()], ['c', true])
+      writeFileSync(join(setup.dir, 'ca.pem'), root.cert + root.list([middle]))
+      files.reload()
+      const after = await Promise.all([stolen, resumed, dial(old, session), dial(old), kept].map(nameAt))
+      assert.deepEqual(after, ['closed', 'closed', 'closed', 'closed', 'e'])
+      const fresh = dial(renewed)
+      await nameAt(fresh)
+      const again = dial(renewed, fresh.getSession())
+      assert.deepEqual([await nameAt(again), again.isSessionReused()], ['e', false])
+    })
+
   for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const)
     it(`close open connections, and refuse resumed sessions of ${maxVersion}`, async (t) => {
       const { change, files } = open(t, root.list())
-      const at = await listening(t, files.security)
-      const dial = ({ cert, key }: TestCertificate, session?: Buffer) => {
-        const socket = connect({
-          ...at,
-          ca: testPem('ca.pem'),
-          cert,
-          key,
-          maxVersion,
-          ...(session && { session }),
-        })
-        t.after(() => socket.destroy())
-        return socket.on('error', () => undefined)
-      }
-      const nameAt = (socket: TLSSocket): Promise<string> =>
-        new Promise((resolve) => {
-          socket.once('data', (name) => resolve(`${name}`)).once('close', () => resolve('closed'))
-          socket.write('?')
-        })
+      const dial = dialer(t, await listening(t, files.security), maxVersion)
       const [stolen, kept] = [dial(first), dial(second)]
       const [[session], ...names] = await Promise.all([once(stolen, 'session'), nameAt(stolen), nameAt(kept)])
       const resumed = dial(first, session)

@@ -192,8 +192,8 @@ class CredentialFiles {
   readonly #files: KeyFiles
   readonly #revocations: RevocationFiles | undefined
   #stamp: string
-  /** Time at which changed files become valid. */
-  #validFromMs = Number.POSITIVE_INFINITY
+  /** Why the present files are not in use. Time or a change of permissions can end that. */
+  #failure: string | undefined
 
   /** @throws MqError badSetting */
   constructor(files: KeyFiles, revocations: RevocationFiles | undefined, paths: CredentialPaths) {
@@ -210,9 +210,21 @@ class CredentialFiles {
    */
   reload(nowMs: number): boolean {
     const stamp = this.#readStamp()
-    if (stamp === this.#stamp && nowMs < this.#validFromMs) return false
+    const isSame = stamp === this.#stamp
+    if (isSame && this.#failure === undefined) return false
     this.#stamp = stamp
-    this.#validFromMs = Number.POSITIVE_INFINITY
+    try {
+      this.credentials = this.#readValid(nowMs)
+      this.#failure = undefined
+      return true
+    } catch (error) {
+      if (isSame && this.#failure === messageOf(error)) return false
+      this.#failure = messageOf(error)
+      throw error
+    }
+  }
+
+  #readValid(nowMs: number): TlsCredentials {
     const credentials = this.#read()
     // a new certificate is used even if the authorities, which are the same as before, have expired
     const { certificate, trusted } = this.credentials
@@ -221,12 +233,8 @@ class CredentialFiles {
       trusted: credentials.trusted === trusted ? undefined : credentials.trusted,
     }
     const problem = this.dateProblem(changed, nowMs)
-    if (problem) {
-      this.#validFromMs = problem.fromMs
-      throw new MqError('badSetting', problem.reason)
-    }
-    this.credentials = credentials
-    return true
+    if (problem) throw new MqError('badSetting', problem.reason)
+    return credentials
   }
 
   /** Why the own certificate, or all authorities, are not valid at this time. */

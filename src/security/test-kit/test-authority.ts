@@ -1,4 +1,4 @@
-import { generateKeyPairSync, type KeyObject, sign, X509Certificate } from 'node:crypto'
+import { createHash, generateKeyPairSync, type KeyObject, sign, X509Certificate } from 'node:crypto'
 import { der, objectId, sequence, Tag, time } from '../der.ts'
 
 const ALGORITHM = sequence(objectId('1.2.840.10045.4.3.2'))
@@ -13,6 +13,8 @@ export class TestCertificate {
   readonly #name: Buffer
   readonly #serial: Buffer
   readonly #key: KeyObject
+  /** OpenSSL tells authorities of one name apart by it. */
+  readonly #keyId: Buffer
   #issuedCount = 0
 
   constructor(name: string, issuer?: TestCertificate, isAuthority = issuer === undefined) {
@@ -24,24 +26,30 @@ export class TestCertificate {
     // the highest bit needs a leading zero. A root has the number of its first certificate, as in many tutorials
     this.#serial = der(Tag.INTEGER, Buffer.of(0, 0x80, issuer ? ++issuer.#issuedCount : 1))
     const signer = issuer ?? this
+    const spki = publicKey.export({ type: 'spki', format: 'der' })
+    this.#keyId = createHash('sha1').update(spki).digest()
+    const keyIds = [
+      sequence(objectId('2.5.29.14'), der(Tag.OCTET_STRING, der(Tag.OCTET_STRING, this.#keyId))),
+      sequence(objectId('2.5.29.35'), der(Tag.OCTET_STRING, sequence(der(0x80, signer.#keyId)))),
+    ]
     const signed = signer.#signed(
       der(0xa0, der(Tag.INTEGER, Buffer.of(2))),
       ...[this.#serial, ALGORITHM, signer.#name, sequence(time(FROM_MS), time(UNTIL_MS)), this.#name],
-      publicKey.export({ type: 'spki', format: 'der' }),
-      ...(isAuthority ? [der(0xa3, sequence(IS_AUTHORITY))] : []),
+      spki,
+      der(0xa3, sequence(...keyIds, ...(isAuthority ? [IS_AUTHORITY] : []))),
     )
     this.cert = new X509Certificate(signed).toString()
     this.key = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString()
   }
 
   /** A revocation list of this authority, as DER. */
-  derList(revoked: readonly TestCertificate[] = [], untilMs = UNTIL_MS, isDelta = false): Buffer {
-    const delta = sequence(objectId('2.5.29.27'), der(Tag.OCTET_STRING, der(Tag.INTEGER, Buffer.of(1))))
+  derList(revoked: readonly TestCertificate[] = [], untilMs = UNTIL_MS, criticalId?: string): Buffer {
+    const extension = sequence(objectId(criticalId ?? '0.0'), TRUE, der(Tag.OCTET_STRING, sequence()))
     const entries = revoked.map((each) => sequence(each.#serial, time(FROM_MS)))
     return this.#signed(
       ...[der(Tag.INTEGER, Buffer.of(1)), ALGORITHM, this.#name, time(FROM_MS), time(untilMs)],
       ...(entries.length > 0 ? [sequence(...entries)] : []),
-      ...(isDelta ? [der(0xa0, sequence(delta))] : []),
+      ...(criticalId ? [der(0xa0, sequence(extension))] : []),
     )
   }
 

@@ -10,16 +10,24 @@ const [root, unlisted, lapsed, bare] = ['root', 'unlisted', 'lapsed', 'bare'].ma
 )
 /** Its root has no list. */
 const factory = new TestCertificate('factory', bare, true)
+/** The root has revoked the first, and given its name to the second. */
+const [leaked, successor] = [1, 2].map(() => new TestCertificate('issuing', root, true))
 const meter = (authority) => new TestCertificate('meter', authority)
 const [old, renewed, stolen, made, faulty] = [root, root, root, factory, factory].map(meter)
 
 const listsOf = (revoked) =>
-  root.list(revoked) + factory.list([faulty]) + lapsed.list([], Date.UTC(2025, 0, 1))
+  root.list([...revoked, leaked]) +
+  successor.list() +
+  factory.list([faulty]) +
+  lapsed.list([], Date.UTC(2025, 0, 1))
 
 /** Writes the files, and returns the settings of both brokers. */
 export async function certificateFiles(dir) {
   const [trusted, lists] = [join(dir, 'trusted.pem'), join(dir, 'lists.pem')]
-  await writeFile(trusted, [root, unlisted, lapsed, bare, factory].map(({ cert }) => cert).join(''))
+  await writeFile(
+    trusted,
+    [root, unlisted, lapsed, bare, factory, leaked, successor].map(({ cert }) => cert).join(''),
+  )
   await writeFile(lists, listsOf([old]))
   return {
     ternmq: {
@@ -59,8 +67,8 @@ const refuses = (s, certificate) => assert.rejects(s.connect(withCertificate(s, 
 export const certificateChecks = {
   /** One check, because a reload of Mosquitto ends the handshakes of other checks. */
   async revocation(s) {
-    for (const each of [renewed, made]) await accepts(s, each)
-    for (const each of [old, faulty, meter(unlisted), meter(lapsed)]) await refuses(s, each)
+    for (const each of [renewed, made, meter(successor)]) await accepts(s, each)
+    for (const each of [old, faulty, meter(leaked), meter(unlisted), meter(lapsed)]) await refuses(s, each)
 
     const [thief, owner] = [
       await s.subscriber('news', withCertificate(s, stolen)),

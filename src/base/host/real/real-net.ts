@@ -39,7 +39,7 @@ import { realLookup } from './real-lookup.ts'
 import { passFor } from './sibling-pass.ts'
 import { type Ends, endsOf, plainAddress } from './socket-ends.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
-import { secureContextOf, TLS_VERSION_MIN } from './tls-credentials.ts'
+import { certificatesOf, secureContextOf, TLS_VERSION_MIN } from './tls-credentials.ts'
 
 /**
  * Time without traffic after which the kernel checks that the other machine is still there. That also
@@ -244,14 +244,10 @@ function openSecureSocket(to: Endpoint, address: string, tls: ClientTls): TLSSoc
     // called only if a trusted authority has signed the certificate
     checkServerIdentity: (name, certificate) => {
       let revoked: Error | undefined
-      const forget = tls.credentials.revocations?.watch(
-        new X509Certificate(certificate.raw),
-        'server',
-        (reason) => {
-          revoked = new Error(reason)
-          socket.destroy(revoked)
-        },
-      )
+      const forget = tls.credentials.revocations?.watch(certificatesOf(certificate), 'server', (reason) => {
+        revoked = new Error(reason)
+        socket.destroy(revoked)
+      })
       if (forget) socket.once('close', forget)
       const isHere = isOwn(certificate, tls) && socket.remoteAddress === socket.localAddress
       return revoked ?? (isHere ? undefined : checkServerIdentity(name, certificate))

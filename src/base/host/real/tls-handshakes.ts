@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { messageOf } from '../../errors.ts'
 import type { Endpoint, Logger, ServerTls, TlsCredentials } from '../../host.ts'
-import { secureContextOptions, TLS_VERSION_MIN } from './tls-credentials.ts'
+import { certificatesOf, secureContextOptions, TLS_VERSION_MIN } from './tls-credentials.ts'
 
 /**
  * First byte of a TLS handshake. A RocketMQ frame starts with the highest byte of its length, which
@@ -53,7 +53,7 @@ export class TlsHandshakes {
     this.#handshakes.delete(place)
   }
 
-  /** A resumed session has the certificate of its first handshake. */
+  /** A resumed session has the certificate of its first handshake. Only the first call of Node.js returns the chain. */
   #checkCertificate(socket: TLSSocket, peer: Endpoint | undefined): void {
     const certificate = socket.getPeerX509Certificate()
     if (!certificate) return
@@ -61,7 +61,7 @@ export class TlsHandshakes {
       this.#failed(socket, `untrusted certificate: ${messageOf(socket.authorizationError)}`)
       return
     }
-    const forget = this.#used?.revocations?.watch(certificate, 'client', (reason) => {
+    const forget = this.#used?.revocations?.watch(certificatesOf(certificate), 'client', (reason) => {
       this.#log.warn({ peer, reason }, 'connection closed: certificate refused')
       socket.destroy()
     })
