@@ -236,7 +236,10 @@ describe('topics in a catalogue', () => {
     await admin.deleteTopics({ topics: ['gone'] })
     const entries = new Map(cluster.broker('a').catalogue.all(TOPICS))
     assert.deepEqual([...entries.keys()].sort(), ['auto', 'made', 'routed', 'sent'])
-    assert.deepEqual(entries.get('made')?.configs, { 'cleanup.policy': 'compact' })
+    assert.deepEqual(entries.get('made')?.configs, {
+      'cleanup.policy': 'compact',
+      'ternmq.retention.by.record.time': 'true',
+    })
     assert.deepEqual(queuesOf(cluster, 'made', 'ab'), [3, 2])
 
     await client.admin.createTopic({ topic: 'later', brokerName: 'b' })
