@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RELEASE, TOPIC_RULES } from '../base/release.ts'
+import { OPERATOR } from '../broker/exchanges/model/clients.ts'
+import { TestHosts, testMessage } from '../broker/exchanges/test-kit/test-hosts.ts'
 import { TestPops } from '../broker/test-kit/test-pops.ts'
 import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
 import { dlqTopicOf, SystemTopic } from '../protocol/model/names.ts'
@@ -55,6 +57,34 @@ async function restored(tier: TestTier) {
 }
 
 describe('A topic with remote.storage.enable=false', () => {
+  it('takes nothing from the queues that share bodies with it, or with a deleted topic', async (t) => {
+    const tier = new TestTier({ tier: { deleteDelayMs: 10 ** 9 } })
+    const hosts = new TestHosts({ after: () => undefined }, tier.test)
+    const { bindings, publisher } = hosts.host
+    hosts.queue('q')
+    bindings.add({ source: 'amq.topic', kind: 'queue', destination: 'q', key: '#', arguments: {} }, OPERATOR)
+    const publish = async (key: string, delayMs = 0): Promise<void> => {
+      const message = Object.assign(testMessage('amq.topic', [key]), { delayMs })
+      message.setBody(Buffer.from(`the body of ${key}`))
+      publisher.publish(message, OPERATOR)
+      await tier.clock.advance(10)
+    }
+    for (const topic of ['home', 'gone']) tier.topic(topic)
+    for (const key of ['home.before', 'gone.before']) await publish(key)
+    tier.topic('home', LOCAL)
+    for (const key of ['home.after', 'gone.after']) await publish(key)
+    await assert.rejects(publish('home.later', 1000), /would wait in the bucket/)
+    await remove(tier, 'gone')
+    const { next } = await restored(tier)
+    const queue = new TestHosts(t, next.test).host.queues.get('q', OPERATOR)
+    const all = await next.done(next.broker.queues.browse(queue, { skip: 0, countMax: 9, bytesMax: 1e6 }))
+    assert.deepEqual(
+      all.map(({ message: { body, bodyAt, bodyEnd } }) => body.toString('utf8', bodyAt + 12, bodyEnd)),
+      ['home.before', 'gone.before', 'home.after', 'gone.after'],
+    )
+    assert.deepEqual(await next.bodies('home'), ['the body of home.before'])
+  })
+
   it('keeps the retries of pops out of the bucket, unlike a topic whose name ends with its own', async () => {
     const tier = newTier()
     for (const topic of ['home', 'my_home']) {

@@ -8,7 +8,7 @@ import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
 import { TopicFeeds } from './feeds/topic-feeds.ts'
 import { type BridgeParts, DefinitionKind } from './model/bridge-parts.ts'
 import { DefinedMap } from './model/defined-map.ts'
-import type { Receipt, RemotePosition } from './model/other-groups.ts'
+import type { Destination, Receipt, RemotePosition } from './model/other-groups.ts'
 import { QueueMover } from './queue-mover.ts'
 import { SessionBridge } from './sessions/session-bridge.ts'
 import { TopicStreams } from './streams/topic-streams.ts'
@@ -64,7 +64,7 @@ export class TopicBridge implements HostExtension {
   }
 
   check(route: Route, actor: Actor): void {
-    if (route.isDelayed) this.delays.checkSend(route)
+    if (route.isDelayed) this.delays.checkSend(route, this.#topicOfDelayed(route))
     for (const exchange of route.claims) {
       if (exchange.type === DELAYED_TYPE) this.delays.check(route, exchange)
       else this.exchange.check(route, actor)
@@ -74,8 +74,7 @@ export class TopicBridge implements HostExtension {
 
   store(route: Route): void {
     if (route.isDelayed) {
-      const isAtTopics = route.claims.some(({ type }) => type !== DELAYED_TYPE)
-      this.delays.storeSend(route, isAtTopics && this.exchange.topicFor(route) !== undefined)
+      this.delays.storeSend(route, this.#topicOfDelayed(route) !== undefined)
       return
     }
     for (const exchange of route.claims) {
@@ -113,5 +112,9 @@ export class TopicBridge implements HostExtension {
 
   exchangeDeleted(host: string, exchange: ExchangeDefinition): void {
     this.delays.deleted(host, exchange)
+  }
+
+  #topicOfDelayed(route: Route): Destination | undefined {
+    return route.claims.some(({ type }) => type !== DELAYED_TYPE) ? this.exchange.topicFor(route) : undefined
   }
 }

@@ -7,12 +7,13 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { withheldFormOf } from '../../protocol/message/withheld-record.ts'
 import { hasCopies } from '../../protocol/model/copy-topics.ts'
-import { isRetryTopic, poppedTopicOf } from '../../protocol/model/names.ts'
+import { isRetryTopic, poppedTopicOf, QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import { passAll } from '../../store/commit-log/log-gap.ts'
 import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import { type LogBytes, lastWhole } from '../../store/commit-log/whole-records.ts'
 import { TRACE_TOPIC } from '../../store/segments/run.ts'
 import type { Snapshot } from '../format/tier-manifest.ts'
+import { SharedBodies } from './shared-bodies.ts'
 
 const ORIGINS = [PropertyName.REAL_TOPIC, PropertyName.RETRY_TOPIC, PropertyName.DLQ_ORIGIN_TOPIC]
 const READ_BYTES = 256 * 1024
@@ -25,6 +26,7 @@ export class Withholding {
   readonly topics = new Set<string>()
   readonly #local: ReadonlySet<string>
   readonly #deletions: ReadonlyMap<string, number>
+  readonly #sharedBodies: SharedBodies | undefined
   readonly #deletedLocal: ReturnType<typeof deletedLocalTopics>
 
   /**
@@ -36,6 +38,7 @@ export class Withholding {
     if (this.#local.size > 0) store.features.use(LOCAL_TOPICS)
     const isUsed = store.features.state.used.includes(LOCAL_TOPICS.name)
     this.#deletions = new Map(isUsed ? [...store.deletions.all].filter(([, end]) => end > from) : [])
+    this.#sharedBodies = store.queues.existing(QUEUES_TOPIC, 0) && new SharedBodies(store.confirmedEnd)
     this.#deletedLocal = deletedLocalTopics(policies)
     // retries go on after the deletion. Only a later topic of the name makes their age matter
     for (const [topic, deletion] of this.#deletedLocal)
@@ -80,9 +83,10 @@ export class Withholding {
     const gaps = passAll(end, (gap) => chunk.fill(0, placeOf(gap.from), placeOf(gap.end)))
     const first = lastWhole(log, from, Number.POSITIVE_INFINITY)?.at ?? log.startOf(from)
     const walk = new LogWalk(log, first, gaps, READ_BYTES)
+    const isShared = (record: RecordScan): boolean => this.#sharedBodies?.has(record, log) ?? false
     while (walk.end < end && walk.next()) {
       const at = walk.record.physicalOffset
-      if (walk.end > from && at < end && this.covers(walk.record))
+      if (walk.end > from && at < end && this.covers(walk.record) && !isShared(walk.record))
         withheldFormOf(walk.record).copy(chunk, placeOf(at), Math.max(from - at, 0))
     }
     chunk.fill(0, placeOf(walk.end))

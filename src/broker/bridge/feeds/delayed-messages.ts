@@ -11,6 +11,7 @@ import type { Topic } from '../../metadata/topic-table.ts'
 import type { QueueMessage } from '../../queues/model/queue-message.ts'
 import { timerOutMsAt } from '../../timer/timer-message.ts'
 import type { TimerSchedule } from '../../timer/timer-schedule.ts'
+import type { Destination } from '../model/other-groups.ts'
 import { ONLY_ORIGIN } from '../records/record-headers.ts'
 import { DUE_PREFIX, dueTopicOf, FOR_EVER } from '../topics/host-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
@@ -72,8 +73,13 @@ export class DelayedMessages {
     this.#hold(this.#open(host, exchange), message, delayMsOf(headers), isAtomic)
   }
 
-  /** For `Route.isDelayed`. */
-  checkSend({ host, message }: Route): void {
+  /** For `Route.isDelayed`. @param topic the one that would get it now */
+  checkSend({ host, message }: Route, topic: Destination | undefined): void {
+    const { policies, store } = this.#access.parts
+    if (topic && store.isTiered && ('isLocal' in topic ? topic : policies.of(topic.name)).isLocal)
+      throw unmet(
+        `topic ${topic.name} has remote.storage.enable=false, but a delayed message would wait in the bucket. Send it without a delay`,
+      )
     if (message.delayMs > DELAY_MS_MAX)
       throw unmet(`a delay must be at most ${DELAY_MS_MAX} ms (49 days), got ${message.delayMs}`)
     this.#access.writer.check(this.#open(host), message)

@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import { HOST_TOPIC_PREFIX } from '../../../protocol/model/names.ts'
+import { LOCAL_MARK } from '../../../protocol/model/remote-storage.ts'
 import { idFrom } from '../../metadata/topic-ids.ts'
 import type { Topic } from '../../metadata/topic-table.ts'
 import type { RemoteTopic } from '../model/other-groups.ts'
@@ -63,6 +64,7 @@ export class Outboxes {
     return {
       name,
       isWritable: total > 0,
+      isLocal: configs.has(LOCAL_MARK),
       bodyBytesMax: Number(configs.get('max.message.bytes') ?? Number.POSITIVE_INFINITY),
       slotFor: (hash) => {
         let queueId = hash % total

@@ -11,6 +11,8 @@ export interface OutboxSlot {
 export interface RemoteTopic {
   readonly name: string
   readonly isWritable: boolean
+  /** See `TopicPolicy`. */
+  readonly isLocal: boolean
   readonly bodyBytesMax: number | undefined
   /**
    * Creates the outbox if necessary. The result is valid until the next record.
