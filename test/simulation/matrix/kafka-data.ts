@@ -21,7 +21,7 @@ import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { DeleteRecords } from '#ternmq/gateways/kafka/topics/delete-records.ts'
 import { ResourceType } from '#ternmq/gateways/kafka/topics/describe-configs.ts'
 import { KAFKA_PORT, RETRIED } from '../kafka/kafka-link.ts'
-import { ADMIN, DAY_MS, type Replicas } from './replicas.ts'
+import { ADMIN, DAY_MS, type Replicas, START_MS } from './replicas.ts'
 import { ROUNDS } from './rocketmq-data.ts'
 
 const TOPIC = 'records'
@@ -107,12 +107,13 @@ export class KafkaData {
   async #producer(id: string): Promise<TestProducer> {
     const producer = new TestProducer(this.#ask, id)
     producer.timeoutMs = DAY_MS
+    producer.timeMs = START_MS
     await producer.init()
     return producer
   }
 
   #resume(id: string, { producerEpoch, producerId }: Producers['open']): TestProducer {
-    return Object.assign(new TestProducer(this.#ask, id), { producerEpoch, producerId })
+    return Object.assign(new TestProducer(this.#ask, id), { producerEpoch, producerId, timeMs: START_MS })
   }
 
   /** The name is that of the transaction, of its record, and of the group whose offset it commits. */

@@ -131,7 +131,9 @@ export class TopicClient {
     const compression = draw(this.#parts.random, { none: 3, gzip: 1 })
     const response = await this.link.kafka(
       PRODUCE,
-      produceOf(this.plan.name, [batchOf(records.map(recordOf), { compression })]),
+      produceOf(this.plan.name, [
+        batchOf(records.map(recordOf), { baseTimeMs: timeOf(records), compression }),
+      ]),
     )
     const result = response?.topics[0]?.partitions[0]
     if (result?.errorCode === NONE) this.ledger.acknowledged(records, result.baseOffset)
@@ -159,6 +161,7 @@ export class TopicClient {
 
   #sendBatch(id: string, records: readonly Sent[]): Promise<boolean> {
     return this.#as(id, async (producer) => {
+      producer.timeMs = timeOf(records)
       const code = await producer.send(this.plan.name, 0, records.map(recordOf))
       if (code === NONE) this.ledger.acknowledged(records, producer.baseOffset)
       return code
@@ -235,6 +238,11 @@ export class TopicClient {
     this.ledger.topicDeleted()
     return true
   }
+}
+
+/** The broker counts `retention.ms` from this time, and the ledger from `sentMs`. */
+function timeOf(records: readonly Sent[]): number {
+  return Math.ceil(Math.max(...records.map(({ sentMs }) => sentMs)))
 }
 
 function recordOf({ id, key, value }: Sent): TestRecord {

@@ -8,7 +8,7 @@ import { AddOffsetsToTxn, AddPartitionsToTxn } from '../transactions/add-to-tran
 import { TxnOffsetCommit } from '../transactions/commit-offsets.ts'
 import { EndTxn } from '../transactions/end-transaction.ts'
 import { InitProducerId } from '../transactions/init-producer-id.ts'
-import { batchOf, type TestRecord } from './test-batches.ts'
+import { batchOf, TEST_TIME_MS, type TestRecord } from './test-batches.ts'
 import { fetchedBatches } from './test-fetches.ts'
 
 /** Sends a request, and returns the error code that `codeOf` finds in its response. It may repeat it. */
@@ -23,6 +23,8 @@ export class TestProducer {
   producerId = -1
   producerEpoch = -1
   timeoutMs = 60_000
+  /** The time of its next records, from which `retention.ms` counts. */
+  timeMs = TEST_TIME_MS
   /** Of the last batch that was stored. */
   baseOffset = -1
   readonly transactionalId: string
@@ -59,7 +61,8 @@ export class TestProducer {
     const { producerEpoch: epoch, producerId, transactionalId } = this
     const key = `${name} ${index}`
     const sequence = this.#sequences.get(key) ?? 0
-    const records = batchOf(values, { producerId, epoch, sequence, isTransactional: transactionalId !== '' })
+    const isTransactional = transactionalId !== ''
+    const records = batchOf(values, { baseTimeMs: this.timeMs, producerId, epoch, sequence, isTransactional })
     const request = {
       transactionalId: transactionalId || null,
       acks: -1,
