@@ -19,7 +19,7 @@ import { TestCli } from '../harness/test-cli.ts'
 import { FaultLog } from '../harness/test-system.ts'
 import { PATIENT } from './group.ts'
 import { formatOf } from './levels.ts'
-import { kafkaAt, listedPorts } from './samples/kafka.ts'
+import { BY_STORE_TIME, kafkaAt, listedPorts, withAdmin } from './samples/kafka.ts'
 
 const TOPIC = 'events'
 const MEMBER = { groupId: 'workers', memberId: 'one', names: [TOPIC] }
@@ -50,7 +50,11 @@ export const OWN_TESTS = ['hashed-users', 'separate-retries']
 
 /** What first uses a feature. */
 export const FIRST_USES: Record<string, (broker: BrokerProcess) => Promise<unknown>> = {
-  'whole-batches': (broker) => produce(broker, Date.now()),
+  'whole-batches': async (broker) => {
+    const topics = [{ topic: TOPIC, configEntries: [BY_STORE_TIME] }]
+    await withAdmin(broker, (admin) => admin.createTopics({ topics }))
+    await produce(broker, Date.now())
+  },
   segments: async (broker) => {
     const cli = new TestCli(broker)
     await cli.json('topic', 'create', TOPIC, '--queues', '1', '--config', 'cleanup.policy=compact')
@@ -186,7 +190,7 @@ function foundCatalogue(broker: BrokerProcess): Promise<unknown> {
   return new TestCli(broker).json('cluster', 'upgrade', '--keeper', 'group', '--yes')
 }
 
-/** A topic that the producer creates would use `whole-batches` too. */
+/** A topic that the producer creates would use `whole-batches` and `topic-rules` too. */
 async function produceSingly(broker: BrokerProcess, timeMs: number): Promise<void> {
   await new TestCli(broker).json('topic', 'create', TOPIC)
   await produce(broker, timeMs)

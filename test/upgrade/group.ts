@@ -53,6 +53,8 @@ export interface Site {
   readonly protocols: readonly Protocol[]
   readonly user: Login | undefined
   readonly cli: TestCli
+  /** Added to the settings of each topic that a sample creates with a Kafka client. */
+  readonly kafkaConfigs?: { name: string; value: string }[]
 }
 
 export interface Login {

@@ -20,6 +20,7 @@ import { formatOf } from './levels.ts'
 import { Load } from './load.ts'
 import { expectRefusal } from './refusal.ts'
 import { RELEASES, type Release, THIS_BUILD, V0_1, V0_2, V0_12 } from './releases.ts'
+import { BY_STORE_TIME } from './samples/kafka.ts'
 import { allOf, writeSamples } from './samples/samples.ts'
 import type { Scenario } from './scenario.ts'
 
@@ -80,7 +81,7 @@ async function keepLevel(t: TestContext, shape: Shape): Promise<void> {
 /** Such a stop leaves a mark in `abort`, and a journal that ends in the zeros of its reserve. */
 async function afterInterruptedStop(t: TestContext): Promise<void> {
   const group = await Group.start(t, THIS_BUILD)
-  const check = await writeSamples(await group.site(), V0_12.level)
+  const check = await writeSamples({ ...(await group.site()), kafkaConfigs: [BY_STORE_TIME] }, V0_12.level)
   const at = (path: string) => join(group.broker().dir, path)
   const reserveBytes = await eventually(() => statSync(at('ternmq/reserve-journal')).size)
   await group.end('kill')

@@ -15,6 +15,8 @@ import { type Check, END, type Sample } from './sample.ts'
 type KafkaSite = Partial<Pick<Site, 'user'>> & { readonly ports: { readonly kafka: number } }
 
 const COMPACT = { name: 'cleanup.policy', value: 'compact' }
+/** Without it, a new topic of a Kafka client uses `topic-rules` at level 12. */
+export const BY_STORE_TIME = { name: 'ternmq.retention.by.record.time', value: 'false' }
 const GZIP = kafkajs.CompressionTypes.GZIP
 
 export const kafkaSamples: readonly Sample[] = [
@@ -95,7 +97,8 @@ async function readToEnd(site: Site, topic: string): Promise<KafkaMessage[]> {
 
 async function writeRecords(site: Site, name: string, timeMs: number): Promise<Check> {
   const topic = `${name}.clicks`
-  await withAdmin(site, (admin) => admin.createTopics({ topics: [{ topic, numPartitions: 1 }] }))
+  const topics = [{ topic, numPartitions: 1, configEntries: site.kafkaConfigs ?? [] }]
+  await withAdmin(site, (admin) => admin.createTopics({ topics }))
   const records = [
     { key: Buffer.from('a'), value: Buffer.from('plain'), headers: { source: Buffer.from('web') } },
     { key: Buffer.of(0, 255), value: Buffer.of(1, 0, 2), headers: { attempt: Buffer.of(0, 3) } },
@@ -124,7 +127,8 @@ export async function writeTransactions(site: Site, name: string, leavesOpen = t
     return { transaction, offset: sent?.baseOffset ?? '' }
   }
   const { clusterId } = await withAdmin(site, async (admin) => {
-    await admin.createTopics({ topics: [{ topic, numPartitions: 1, configEntries: [COMPACT] }] })
+    const configEntries = [COMPACT, ...(site.kafkaConfigs ?? [])]
+    await admin.createTopics({ topics: [{ topic, numPartitions: 1, configEntries }] })
     return admin.describeCluster()
   })
   const producer = producerAt(site)
