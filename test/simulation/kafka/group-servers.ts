@@ -4,7 +4,7 @@ import type { ServerMachine } from '../cluster/server-machine.ts'
 import { draw } from '../draw.ts'
 import type { World } from '../machine/machine.ts'
 import type { Command } from '../raft/administering.ts'
-import { RaftFaults, raftFaults } from '../raft/raft-faults.ts'
+import { type RaftFault, RaftFaults, raftFaults } from '../raft/raft-faults.ts'
 import { SimulatedGroup } from '../raft/simulated-group.ts'
 import type { Servers } from './servers.ts'
 
@@ -17,6 +17,8 @@ interface Options {
   readonly commands: Command[]
   /** Makes repairs likely: of damaged log files, and of members without their disks. */
   readonly isStressed?: boolean
+  /** Is tried until it has begun. The later faults are drawn. */
+  readonly firstFault?: RaftFault | undefined
   readonly failed: (error: unknown) => void
 }
 
@@ -28,16 +30,18 @@ export class GroupServers implements Servers {
   readonly #faults: RaftFaults
   readonly #isLazy: boolean
   readonly #weights: Readonly<Record<keyof typeof raftFaults, number>>
+  #firstFault: RaftFault | undefined
 
   constructor(
     world: World,
     flags: Readonly<Record<string, string>>,
-    { commands, failed, isStressed }: Options,
+    { commands, failed, firstFault, isStressed }: Options,
   ) {
     const isLazy = below(world.random, 3) === 0
     const group = new SimulatedGroup(world, 3, { ...flags, raftAckFrom: isLazy ? 'PAGE_CACHE' : 'DISK' })
     this.#world = world
     this.#isLazy = isLazy
+    this.#firstFault = firstFault
     this.#weights = { ...raftFaults, ...LEFT_OUT, blackout: 3, ...(isStressed && REPAIRS) }
     this.#group = group
     this.#faults = new RaftFaults({ world, group, commands, isLazy, mayLose: true, failed })
@@ -72,8 +76,10 @@ export class GroupServers implements Servers {
   }
 
   strike(): string {
-    const fault = draw(this.#world.random, this.#weights)
-    return this.#faults.begin(fault, this.#group.drawTarget()) ? fault : 'none'
+    const fault = this.#firstFault ?? draw(this.#world.random, this.#weights)
+    if (!this.#faults.begin(fault, this.#group.drawTarget())) return 'none'
+    this.#firstFault = undefined
+    return fault
   }
 
   endFaults(): void {

@@ -34,6 +34,9 @@ const IDLE_MS = 5000
 const CLEAN_MS = 1000
 const BRIEF = { name: 'brief', partitionCount: 1 as const, configs: [{ name: 'retention.ms', value: '1' }] }
 
+/** The first schedules of a group begin with these in turn, because a short run has too few draws for all. */
+const FIRST_FAULTS = ['kill', 'crashSoon', 'isolation', 'blackout'] as const
+
 /** Lines of the brokers' logs that show which paths a run has taken. */
 export const COUNTED_LINES = [
   'the end of the log may be lost',
@@ -88,7 +91,7 @@ export class KafkaSchedule {
     const commands: Command[] = []
     const servers =
       seed % 4 === 3
-        ? new GroupServers(world, more, { commands, failed })
+        ? new GroupServers(world, more, { commands, failed, firstFault: FIRST_FAULTS[Math.floor(seed / 4)] })
         : new MasterServers(world, more, { hasSlave: seed % 4 === 1, isStressed: seed % 40 >= 32, failed })
     const hosts = (): string[] => servers.machines.map(({ address }) => address)
     const stage = {
