@@ -77,6 +77,7 @@ async function kafkaTransactions(ports: AllPorts): Promise<Session> {
       const isCommit = number % ABORT_EVERY !== 0
       const record = { value: textOf(number) }
       await producer.add(name, [0])
+      producer.timeMs = Date.now()
       await producer.send(name, 0, Array(MESSAGES_PER_TRANSACTION).fill(record))
       await producer.addGroup(name)
       await producer.commitOffset(name, name, producer.baseOffset)
