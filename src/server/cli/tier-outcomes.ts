@@ -22,7 +22,7 @@ export function tierRestoreOutcome(
       `Missing: all that ${brokerName} accepted after its snapshot of ${timeText(clock, atMs)}.`,
       ...(withheld
         ? [
-            `Also missing: the messages that these topics got with remote.storage.enable=false, and their retries, dead letters and timers: ${withheld.join(', ')}. Consumers skip their offsets.`,
+            `Also missing: the messages of these topics with remote.storage.enable=false, unless they were history in the bucket before, and their retries, dead letters and timers: ${withheld.join(', ')}. Consumers skip their offsets.`,
           ]
         : []),
     ]),

@@ -36,9 +36,9 @@ export class BodyPlaces {
 
   /** Whether the next record may refer to that body. Its copies must fit into one more file when they are sorted. */
   take({ bodyBytes, storedAt }: QueueMessage, packedBytes: number): boolean {
-    const { features, isTiered, log } = this.#store
-    // the body may be in the record of a topic that stays out of the bucket
-    if (isTiered && features.state.used.includes(LOCAL_TOPICS.name)) return false
+    const { features, log } = this.#store
+    // the body may be in the record of a topic that stays out of the bucket, also out of a later one
+    if (features.state.used.includes(LOCAL_TOPICS.name)) return false
     const { end, files } = log
     const file = files.startOf(end + packedBytes + RECORD_BYTES)
     const sharedBytes = (file === this.#file ? this.#sharedBytes : 0) + bodyBytes
