@@ -48,6 +48,8 @@ export class LogTakeover implements BrokerFeature {
   readonly #parts: Parts
   /** End of the log at the takeover. */
   #start: number | undefined
+  /** The last epoch before the takeover. */
+  #earlierEpoch = Number.POSITIVE_INFINITY
   #wantsEpochs = false
   #wasSlave = false
   #isMarked = false
@@ -67,6 +69,11 @@ export class LogTakeover implements BrokerFeature {
   /** The epoch for clients. An uncommitted one could be above that of the next leader. */
   get epoch(): number {
     return this.#committedEpoch ?? this.epochs.last
+  }
+
+  /** Whether this leader has begun that epoch itself. The log then still has all that a reader of the epoch has seen. */
+  isOwnEpoch(number: number): boolean {
+    return number > this.#earlierEpoch && this.epochs.list.some((each) => each.number === number)
   }
 
   /** Called by a protocol whose clients use epochs. Otherwise a log has none before its first loss. */
@@ -117,6 +124,7 @@ export class LogTakeover implements BrokerFeature {
     const compared = this.caughtUp.take()
     this.#taken = { isIncomplete, compared, lostBoot }
     this.#start = log.end
+    this.#earlierEpoch = this.epochs.last
     if (mayHaveLost) {
       const cause = isRestored ? 'restore' : 'loss'
       this.epochs.begin(log.end, cause, this.#unsyncedBoot)

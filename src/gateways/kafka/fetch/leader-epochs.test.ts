@@ -64,6 +64,21 @@ describe('leader epochs', () => {
       assert.equal(firstCodeOf(response), ErrorCode.FENCED_LEADER_EPOCH)
   })
 
+  it('disturb no reader when the same leader raises them for another topic', async (t) => {
+    const stage = await Stage.open(t)
+    const codeAt = async (currentLeaderEpoch: number) =>
+      firstCodeOf(await stage.kafka.ask(Fetch, asked({ currentLeaderEpoch })))
+    const before = await epochOf(stage)
+    await stage.restart('kill')
+    const own = await epochOf(stage)
+    stage.kafka.test.broker.history.raiseEpoch(own + 10)
+    assert.equal(await epochOf(stage), own + 10)
+    assert.deepEqual(
+      [await codeAt(before), await codeAt(own), await codeAt(own + 1)],
+      [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NONE, ErrorCode.FENCED_LEADER_EPOCH],
+    )
+  })
+
   it('pass that of a rival master when the clock does, and send its readers back to the promotion', async (t) => {
     const stage = await Stage.open(t)
     const first = await epochOf(stage)

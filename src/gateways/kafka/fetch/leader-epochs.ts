@@ -60,7 +60,7 @@ export const OffsetForLeaderEpoch = defineApi({
 export function epochErrorOf({ broker: { history }, log }: GatewayParts, given: number): number {
   if (given < 0 || given === history.epoch) return ErrorCode.NONE
   history.sawEpoch(given)
-  if (given < history.epoch) return ErrorCode.FENCED_LEADER_EPOCH
+  if (given < history.epoch) return history.isOwnEpoch(given) ? ErrorCode.NONE : ErrorCode.FENCED_LEADER_EPOCH
   log.warn(
     { clientEpoch: given, epoch: history.epoch },
     'a Kafka client knows a later leader epoch than this broker. If that continues, check the clocks and restart the client',
