@@ -7,15 +7,15 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
-import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
+import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
 import {
   CONSUMER,
   encodeAssignment,
   encodeSubscription,
-} from '#ternmq/gateways/kafka/groups/consumer-protocol.ts'
-import { JoinGroup, SyncGroup } from '#ternmq/gateways/kafka/groups/member-calls.ts'
-import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
-import { fetchOf, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
+} from '#ternmq/modules/kafka/gateway/groups/consumer-protocol.ts'
+import { JoinGroup, SyncGroup } from '#ternmq/modules/kafka/gateway/groups/member-calls.ts'
+import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
+import { fetchOf, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import { BrokerProcess } from '../test/harness/broker-process.ts'
 import { TestCli } from '../test/harness/test-cli.ts'
 import { Ending } from '../test/harness/test-end.ts'

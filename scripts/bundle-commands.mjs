@@ -37,7 +37,7 @@ export function withoutServices(keepsFeatures = false) {
     name: 'without-services',
     setup(build) {
       build.onResolve({ filter }, ({ importer }) =>
-        /gateways[\\/][\w\\/]+[\\/]protocol\.js$/.test(importer)
+        /modules[\\/][\w\\/]+[\\/]protocol\.js$/.test(importer)
           ? { path: 'nothing', namespace: 'left-out' }
           : undefined,
       )

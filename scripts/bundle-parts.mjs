@@ -1,7 +1,7 @@
 // Keeps code that a server does not need for its start in bundles of their own, which are loaded on first use.
 // They have no copy of a module of the server: the server's bundle passes those in. So each class exists once.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, relative, resolve } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
+import { dirname, join, relative, resolve, sep } from 'node:path'
 
 /** Entry points by the names of their bundles. The server imports them only with `import()`. */
 const PARTS = {
@@ -14,11 +14,11 @@ const PARTS = {
   tier: 'dist/server/system/tier-code.js',
   trends: 'dist/monitoring/trends/trend-code.js',
   ...Object.fromEntries(
-    readdirSync('src/gateways')
-      .filter((name) => existsSync(`src/gateways/${name}/gateway-code.ts`))
-      .map((name) => [name, `dist/gateways/${name}/gateway-code.js`]),
+    readdirSync('src/modules', { recursive: true })
+      .filter((path) => path.endsWith('gateway-code.ts'))
+      .map((path) => [path.split(sep).at(-2) === 'gateway' ? path.split(sep)[0] : path.split(sep).at(-2), `dist/modules/${path.slice(0, -3)}.js`]),
   ),
-  management: 'dist/gateways/amqp/management/management-code.js',
+  management: 'dist/modules/amqp/amqp091/management/management-code.js',
   dashboard: 'dist/server/dashboard/dashboard-code.js',
 }
 

@@ -8,12 +8,12 @@ export const SWEEP_TAG = '[sweep]'
 
 /** The files with the longest sweeps. */
 const LONGEST = [
-  'broker/carrying/part-migration',
-  'broker/pop/pop-crash',
-  'broker/producers/producers-model',
+  'broker/retention/carrying/part-migration',
+  'modules/rocketmq/model/pop/pop-crash',
+  'broker/topics/producers/producers-model',
   'broker/retention/reclaim-crashes.sweep',
-  'broker/transaction/transaction-crash',
-  'gateways/kafka/slots/slots',
+  'modules/rocketmq/model/transaction/transaction-crash',
+  'modules/kafka/gateway/slots/slots',
   'store/recovery/crash-points.sweep',
   'store/recovery/crash-points-troubled.sweep',
   'store/recovery/crash-recovery.sweep',

@@ -326,7 +326,7 @@ describe('the source code', () => {
 
   it('imports RocketmqGateway only in its own layer', () => {
     const importing = sources.filter(
-      ({ local, path }) => isProduct(path) && local.includes('src/gateways/rocketmq/rocketmq-gateway.ts'),
+      ({ local, path }) => isProduct(path) && local.includes('src/modules/rocketmq/remoting/rocketmq-gateway.ts'),
     )
     assert.deepEqual([...new Set(importing.map(({ layer }) => layer))], ['gateways/rocketmq'])
   })

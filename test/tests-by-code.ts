@@ -77,7 +77,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/dialects.test.ts': ['TERN_GET_PROTOCOLS'],
   'test/e2e/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],
   'test/e2e/kafka-followers.test.ts': ['TERN_FORWARD_KAFKA_CALL'],
-  'src/gateways/grpc/cluster/cluster-routes.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
+  'src/modules/rocketmq/grpc/cluster/cluster-routes.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
   'test/e2e/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
   'test/simulation/raft/pending-deletion.test.ts': ['TERN_COUNT_PENDING', 'TERN_SKIP_RETRIES'],
   'test/e2e/import.test.ts': [
@@ -91,14 +91,14 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/kafka-verbs.test.ts': ['TERN_LIST_KAFKA_TRANSACTIONS', 'TERN_GET_RECORD_KIND'],
   'test/e2e/explain.test.ts': ['TERN_GET_MESSAGE_PROGRESS'],
   'src/client/producer/request-reply.test.ts': ['RECALL_MESSAGE'],
-  'src/gateways/rocketmq/admin/cold-read-requests.test.ts': [
+  'src/modules/rocketmq/remoting/admin/cold-read-requests.test.ts': [
     'UPDATE_COLD_DATA_FLOW_CTR_CONFIG',
     'REMOVE_COLD_DATA_FLOW_CTR_CONFIG',
     'GET_COLD_DATA_FLOW_CTR_INFO',
     'SET_COMMITLOG_READ_MODE',
   ],
-  'src/gateways/rocketmq/admin/config-requests.test.ts': ['UPDATE_BROKER_CONFIG', 'GET_BROKER_CONFIG'],
-  'src/gateways/rocketmq/admin/broker-info.test.ts': [
+  'src/modules/rocketmq/remoting/admin/config-requests.test.ts': ['UPDATE_BROKER_CONFIG', 'GET_BROKER_CONFIG'],
+  'src/modules/rocketmq/remoting/admin/broker-info.test.ts': [
     'GET_BROKER_RUNTIME_INFO',
     'GET_TIMER_CHECK_POINT',
     'GET_TIMER_METRICS',
@@ -111,20 +111,20 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_GET_SLAVE_READS',
     'TERN_GET_EXPIRED_ENDS',
   ],
-  'src/gateways/rocketmq/admin/role-requests.test.ts': [
+  'src/modules/rocketmq/remoting/admin/role-requests.test.ts': [
     'TERN_PROMOTE_SLAVE',
     'TERN_HAND_OVER',
     'TERN_REBUILD_SLAVE',
     'TERN_LEAVE_MASTER',
     'TERN_SET_REPLICAS',
   ],
-  'src/gateways/rocketmq/clients/clients.test.ts': [
+  'src/modules/rocketmq/remoting/clients/clients.test.ts': [
     'HEART_BEAT',
     'UNREGISTER_CLIENT',
     'GET_CONSUMER_LIST_BY_GROUP',
     'NOTIFY_CONSUMER_IDS_CHANGED',
   ],
-  'src/gateways/rocketmq/clients/connections.test.ts': [
+  'src/modules/rocketmq/remoting/clients/connections.test.ts': [
     'GET_CONSUMER_CONNECTION_LIST',
     'GET_PRODUCER_CONNECTION_LIST',
     'GET_CONSUMER_STATUS_FROM_CLIENT',
@@ -135,7 +135,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'QUERY_TOPICS_BY_CONSUMER',
     'QUERY_SUBSCRIPTION_BY_CONSUMER',
   ],
-  'src/gateways/rocketmq/admin/progress-requests.test.ts': [
+  'src/modules/rocketmq/remoting/admin/progress-requests.test.ts': [
     'GET_ALL_CONSUMER_OFFSET',
     'GET_ALL_DELAY_OFFSET',
     'GET_CONSUME_STATS',
@@ -144,7 +144,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'CLONE_GROUP_OFFSET',
     'GET_BROKER_CONSUME_STATS',
   ],
-  'src/gateways/rocketmq/admin/groups.test.ts': [
+  'src/modules/rocketmq/remoting/admin/groups.test.ts': [
     'UPDATE_AND_CREATE_SUBSCRIPTIONGROUP',
     'GET_ALL_SUBSCRIPTIONGROUP_CONFIG',
     'DELETE_SUBSCRIPTIONGROUP',
@@ -152,20 +152,20 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'GET_SUBSCRIPTIONGROUP_CONFIG',
     'UPDATE_AND_GET_GROUP_FORBIDDEN',
   ],
-  'src/gateways/rocketmq/consume/locks.test.ts': [
+  'src/modules/rocketmq/remoting/consume/locks.test.ts': [
     'PULL_MESSAGE',
     'UPDATE_CONSUMER_OFFSET',
     'LOCK_BATCH_MQ',
     'UNLOCK_BATCH_MQ',
   ],
-  'src/gateways/rocketmq/admin/messages.test.ts': ['QUERY_MESSAGE', 'VIEW_MESSAGE_BY_ID'],
-  'src/gateways/rocketmq/consume/offsets.test.ts': [
+  'src/modules/rocketmq/remoting/admin/messages.test.ts': ['QUERY_MESSAGE', 'VIEW_MESSAGE_BY_ID'],
+  'src/modules/rocketmq/remoting/consume/offsets.test.ts': [
     'SEARCH_OFFSET_BY_TIMESTAMP',
     'GET_MAX_OFFSET',
     'GET_MIN_OFFSET',
     'GET_EARLIEST_MSG_STORETIME',
   ],
-  'src/gateways/rocketmq/consume/pop.test.ts': [
+  'src/modules/rocketmq/remoting/consume/pop.test.ts': [
     'POP_MESSAGE',
     'ACK_MESSAGE',
     'PEEK_MESSAGE',
@@ -175,19 +175,19 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'POP_ROLLBACK',
     'BATCH_ACK_MESSAGE',
   ],
-  'src/gateways/rocketmq/send/replies.test.ts': [
+  'src/modules/rocketmq/remoting/send/replies.test.ts': [
     'SEND_REPLY_MESSAGE',
     'SEND_REPLY_MESSAGE_V2',
     'PUSH_REPLY_MESSAGE_TO_CLIENT',
   ],
-  'src/gateways/rocketmq/admin/reset-offset.test.ts': [
+  'src/modules/rocketmq/remoting/admin/reset-offset.test.ts': [
     'INVOKE_BROKER_TO_RESET_OFFSET',
     'TERN_PREVIEW_OFFSET_RESET',
     'TERN_LIST_OFFSET_CHANGES',
     'TERN_UNDO_OFFSET_CHANGE',
   ],
-  'src/gateways/rocketmq/send/send.test.ts': ['SEND_MESSAGE', 'SEND_MESSAGE_V2', 'SEND_BATCH_MESSAGE'],
-  'src/gateways/rocketmq/admin/topics.test.ts': [
+  'src/modules/rocketmq/remoting/send/send.test.ts': ['SEND_MESSAGE', 'SEND_MESSAGE_V2', 'SEND_BATCH_MESSAGE'],
+  'src/modules/rocketmq/remoting/admin/topics.test.ts': [
     'UPDATE_AND_CREATE_TOPIC',
     'UPDATE_AND_CREATE_TOPIC_LIST',
     'GET_ALL_TOPIC_CONFIG',
@@ -199,7 +199,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'GET_TOPIC_CONFIG',
   ],
   'test/e2e/static-topics.test.ts': ['UPDATE_AND_CREATE_STATIC_TOPIC'],
-  'src/gateways/rocketmq/send/end-transaction.test.ts': [
+  'src/modules/rocketmq/remoting/send/end-transaction.test.ts': [
     'END_TRANSACTION',
     'CHECK_TRANSACTION_STATE',
     'RESUME_CHECK_HALF_MESSAGE',

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
-import type { MethodName } from '#ternmq/gateways/grpc/methods.ts'
+import type { MethodName } from '#ternmq/modules/rocketmq/grpc/methods.ts'
 import {
   callFrames,
   FrameFlag,
   FrameType,
   opening,
   SETTINGS_ACK,
-} from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/raw-frames.ts'
 import { cpuUsOf, until } from './gate-broker.ts'
 import type { LoopConnection } from './loop-net.ts'
 

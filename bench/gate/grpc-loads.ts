@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { decode, encodeFramed } from '#ternmq/gateways/grpc/codec/codec.ts'
-import { Code } from '#ternmq/gateways/grpc/codec/generated/definition.ts'
+import { decode, encodeFramed } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
+import { Code } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
 import {
   AckMessageRequest,
   AckMessageResponse,
@@ -8,7 +8,7 @@ import {
   ReceiveMessageResponse,
   SendMessageRequest,
   SendMessageResponse,
-} from '#ternmq/gateways/grpc/codec/generated/service.ts'
+} from '#ternmq/modules/rocketmq/grpc/codec/generated/service.ts'
 import { GateBroker, LARGE_BODY, LITTLE_MEMORY, type LoadGroup, QUEUES, TOPIC } from './gate-broker.ts'
 import { GrpcCalls } from './grpc-calls.ts'
 

@@ -1,8 +1,8 @@
-import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
-import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
-import { batchOf, produceOf } from '#ternmq/gateways/kafka/test-kit/test-batches.ts'
-import { requestFrame } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
-import { fetchOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
+import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
+import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
+import { batchOf, produceOf } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
+import { requestFrame } from '#ternmq/modules/kafka/test-kit/test-client.ts'
+import { fetchOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import { GateBroker, LARGE_BODY, LITTLE_MEMORY, type LoadGroup, QUEUES, TOPIC } from './gate-broker.ts'
 
 /** As many as the default batch of the Java client has. */

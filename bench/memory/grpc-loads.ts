@@ -1,15 +1,15 @@
 import { once } from 'node:events'
 import { connect } from 'node:http2'
 import type { Socket } from 'node:net'
-import { decode, encodeFramed } from '#ternmq/gateways/grpc/codec/codec.ts'
-import { Code } from '#ternmq/gateways/grpc/codec/generated/definition.ts'
+import { decode, encodeFramed } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
+import { Code } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
 import {
   ReceiveMessageRequest,
   SERVICE,
   SendMessageRequest,
   SendMessageResponse,
-} from '#ternmq/gateways/grpc/codec/generated/service.ts'
-import { BURSTS, FLOODS, halfHeaders } from '#ternmq/gateways/grpc/test-kit/floods.ts'
+} from '#ternmq/modules/rocketmq/grpc/codec/generated/service.ts'
+import { BURSTS, FLOODS, halfHeaders } from '#ternmq/modules/rocketmq/grpc/test-kit/floods.ts'
 import {
   callFrames,
   FrameType,
@@ -18,7 +18,7 @@ import {
   headersFrame,
   opening,
   prefixOf,
-} from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/raw-frames.ts'
 import { untilOrTimeout } from '../../test/harness/eventually.ts'
 import { interrupted, pause } from '../peer/interruption.ts'
 import type { Crowd } from './crowd.ts'

@@ -2,7 +2,7 @@ import { EventEmitter, once } from 'node:events'
 import { connect } from 'amqplib'
 import rhea, { type EventContext } from 'rhea'
 import { endpointOf } from '#ternmq/base/written/address.ts'
-import { TestOpenWireClient } from '#ternmq/gateways/openwire/test-kit/test-client.ts'
+import { TestOpenWireClient } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
 import { type Client, type Driver, dial } from '../../test/gateways/drivers/driver.ts'
 
 /** The connection of a quiet client to its topic or queue. After its first message, it asks for no new state. */

@@ -1,11 +1,11 @@
 import rhea from 'rhea'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { contentFrames } from '#ternmq/gateways/amqp/codec/message-frames.ts'
-import { methodFrame } from '#ternmq/gateways/amqp/codec/methods.ts'
-import { headWith } from '#ternmq/gateways/amqp/codec/properties.ts'
-import { openingFrames } from '#ternmq/gateways/amqp/test-kit/test-client.ts'
-import { AMQP_HEADER, SASL_HEADER } from '#ternmq/gateways/amqp10/codec/protocol-headers.ts'
+import { contentFrames } from '#ternmq/modules/amqp/amqp091/codec/message-frames.ts'
+import { methodFrame } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
+import { headWith } from '#ternmq/modules/amqp/amqp091/codec/properties.ts'
+import { openingFrames } from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
+import { AMQP_HEADER, SASL_HEADER } from '#ternmq/modules/amqp/amqp10/codec/protocol-headers.ts'
 import {
   consuming,
   type Field,
@@ -15,7 +15,7 @@ import {
   transactionId,
   transfer,
   valued,
-} from '#ternmq/gateways/amqp10/test-kit/test-frames.ts'
+} from '#ternmq/modules/amqp/amqp10/test-kit/test-frames.ts'
 import { drawnFields, drawnProperties, METHOD_NAMES, oneOf } from '../../test/gateways/drawn-frames.ts'
 import { type Change, type Corpus, SHARED_QUEUE, some } from './corpus.ts'
 

@@ -15,14 +15,14 @@ import {
   STEPS,
   TRANSACTION_INFO,
   WIRE_FORMAT_INFO,
-} from '#ternmq/gateways/openwire/codec/commands.ts'
-import { encodeMap } from '#ternmq/gateways/openwire/codec/primitives.ts'
-import { VERSION_MAX } from '#ternmq/gateways/openwire/codec/reader.ts'
-import { frameOf } from '#ternmq/gateways/openwire/codec/shape.ts'
-import { MESSAGE_TYPES } from '#ternmq/gateways/openwire/codec/type-codes.ts'
-import { IN_TRANSACTION } from '#ternmq/gateways/openwire/test-kit/test-client.ts'
-import { frameBytes } from '#ternmq/gateways/stomp/test-kit/test-client.ts'
-import type { Typed } from '#ternmq/protocol/jms/typed.ts'
+} from '#ternmq/modules/amqp/openwire/codec/commands.ts'
+import { encodeMap } from '#ternmq/modules/amqp/openwire/codec/primitives.ts'
+import { VERSION_MAX } from '#ternmq/modules/amqp/openwire/codec/reader.ts'
+import { frameOf } from '#ternmq/modules/amqp/openwire/codec/shape.ts'
+import { MESSAGE_TYPES } from '#ternmq/modules/amqp/openwire/codec/type-codes.ts'
+import { IN_TRANSACTION } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
+import { frameBytes } from '#ternmq/modules/amqp/stomp/test-kit/test-client.ts'
+import type { Typed } from '#ternmq/modules/amqp/model/jms-message/typed.ts'
 import { oneOf } from '../../test/gateways/drawn-frames.ts'
 import { type Change, type Corpus, lengthPrefixed, SHARED_QUEUE, some } from './corpus.ts'
 import { sometimesOverWebSocket } from './websocket-frames.ts'

@@ -1,19 +1,19 @@
 import { readdirSync } from 'node:fs'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import type { AnyApi } from '#ternmq/gateways/kafka/codec/api.ts'
-import { WireReader } from '#ternmq/gateways/kafka/codec/wire-reader.ts'
-import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
-import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
+import type { AnyApi } from '#ternmq/modules/kafka/gateway/codec/api.ts'
+import { WireReader } from '#ternmq/modules/kafka/gateway/codec/wire-reader.ts'
+import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
+import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
 import {
   batchAround,
   batchOf,
   produceOf,
   recordBytesOf,
-} from '#ternmq/gateways/kafka/test-kit/test-batches.ts'
-import { requestFrame } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
-import { fetchOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
-import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
+} from '#ternmq/modules/kafka/test-kit/test-batches.ts'
+import { requestFrame } from '#ternmq/modules/kafka/test-kit/test-client.ts'
+import { fetchOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
+import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 import { BatchAt, COMPRESSIONS } from '#ternmq/protocol/batch/batch-layout.ts'
 import { oneOf } from '../../test/gateways/drawn-frames.ts'
 import { type Change, type Corpus, lengthPrefixed, some } from './corpus.ts'
@@ -83,7 +83,7 @@ class DrawingReader extends WireReader {
 
 /** The gateway has no list of its calls without a broker, so this collects them from its modules. */
 async function allApis(): Promise<AnyApi[]> {
-  const folder = new URL('..', import.meta.resolve('#ternmq/gateways/kafka/codec/api.ts'))
+  const folder = new URL('..', import.meta.resolve('#ternmq/modules/kafka/gateway/codec/api.ts'))
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()
   const modules = files.filter((file) => file.endsWith('.js') && !/\.test\.|test-kit/.test(file))
   const exported = await Promise.all(

@@ -1,6 +1,6 @@
 import { generate } from 'mqtt-packet'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
-import { packet } from '#ternmq/gateways/mqtt/codec/packets.ts'
+import { packet } from '#ternmq/modules/mqtt/gateway/codec/packets.ts'
 import { DrawnPackets } from '../../test/gateways/drawn-packets.ts'
 import { type Corpus, some } from './corpus.ts'
 import { sometimesOverWebSocket } from './websocket-frames.ts'

@@ -1,13 +1,13 @@
 import { NEW_BUFFERS } from '#ternmq/base/buffers.ts'
-import { FrameReader, METHOD_FRAME } from '#ternmq/gateways/amqp/codec/frames.ts'
+import { FrameReader, METHOD_FRAME } from '#ternmq/modules/amqp/amqp091/codec/frames.ts'
 import {
   type Fields,
   type Method,
   type MethodName,
   methodFrame,
   readMethod,
-} from '#ternmq/gateways/amqp/codec/methods.ts'
-import { openingFrames } from '#ternmq/gateways/amqp/test-kit/test-client.ts'
+} from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
+import { openingFrames } from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
 import { RawSocket } from './raw-socket.ts'
 
 /** An AMQP 0-9-1 connection with an open channel 1. It counts replies and deliveries, and keeps no message. */

@@ -1,14 +1,14 @@
 import { NEW_BUFFERS } from '#ternmq/base/buffers.ts'
-import { FieldReader, prefixed, uint16 } from '#ternmq/gateways/mqtt/codec/fields.ts'
-import { FAILURE } from '#ternmq/gateways/mqtt/codec/mqtt-error.ts'
-import { headerOf, PacketSplitter, packet, SUBSCRIBE } from '#ternmq/gateways/mqtt/codec/packets.ts'
+import { FieldReader, prefixed, uint16 } from '#ternmq/modules/mqtt/gateway/codec/fields.ts'
+import { FAILURE } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
+import { headerOf, PacketSplitter, packet, SUBSCRIBE } from '#ternmq/modules/mqtt/gateway/codec/packets.ts'
 import {
   connectPacket,
   publishPacket,
   type TestConnect,
   type TestMessage,
-} from '#ternmq/gateways/mqtt/test-kit/client-packets.ts'
-import { TestPacket } from '#ternmq/gateways/mqtt/test-kit/test-client.ts'
+} from '#ternmq/modules/mqtt/gateway/test-kit/client-packets.ts'
+import { TestPacket } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
 import { RawSocket } from './raw-socket.ts'
 
 const NO_PROPERTIES = Buffer.of(0)

@@ -1,6 +1,6 @@
 import { NEW_BUFFERS } from '#ternmq/base/buffers.ts'
-import { StompReader } from '#ternmq/gateways/stomp/codec/frame-reader.ts'
-import { frameBytes, type TestHeaders } from '#ternmq/gateways/stomp/test-kit/test-client.ts'
+import { StompReader } from '#ternmq/modules/amqp/stomp/codec/frame-reader.ts'
+import { frameBytes, type TestHeaders } from '#ternmq/modules/amqp/stomp/test-kit/test-client.ts'
 import { RawSocket } from './raw-socket.ts'
 
 /** A STOMP 1.2 connection. It counts receipts and deliveries, and acknowledges nothing. */

@@ -127,7 +127,7 @@ function colourOf({ name, url }: Flame): string {
   if (url.includes('/store/')) return '#f5b041'
   if (url.includes('/broker/')) return '#f7dc6f'
   if (url.includes('/protocol/')) return '#85c1e9'
-  if (url.includes('/gateways/')) return '#82e0aa'
+  if (url.includes('/modules/')) return '#82e0aa'
   if (url.includes('/remoting/')) return '#bb8fce'
   return '#d5d8dc'
 }

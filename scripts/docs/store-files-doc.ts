@@ -7,7 +7,7 @@ import type {
   RepairSource,
   StoreFile,
 } from '#ternmq/base/store-file.ts'
-import { TABLE_PROTECTION } from '#ternmq/broker/metadata/table-files.ts'
+import { TABLE_PROTECTION } from '#ternmq/broker/tables/metadata/table-files.ts'
 import { protocols } from '#ternmq/server/protocols.ts'
 import { catalogueOf } from '#ternmq/server/system/catalogue.ts'
 import { declaredTables } from '#ternmq/server/test-kit/declared-tables.ts'

@@ -1,8 +1,8 @@
 import type { Authority } from '../auth/authority.ts'
 import type { Connection, Host, Logger } from '../base/host.ts'
 import { SparseLog } from '../base/sparse-log.ts'
-import type { AuditLog } from '../broker/audit/audit-log.ts'
-import type { Quotas } from '../broker/quotas/quotas.ts'
+import type { AuditLog } from '../broker/tables/audit/audit-log.ts'
+import type { Quotas } from '../broker/tables/quotas/quotas.ts'
 import { BarrierConnection, type CommitBarrier } from './commit-barrier.ts'
 
 export interface AccessParts {

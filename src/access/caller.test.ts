@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { topicAccess } from '../auth/accesses.ts'
 import type { Principal } from '../auth/authority.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { Quotas } from '../broker/quotas/quotas.ts'
+import { Quotas } from '../broker/tables/quotas/quotas.ts'
 import { AccessDenied, Caller, type QuotaWait } from './caller.ts'
 import { testAccess } from './test-kit/test-access.ts'
 

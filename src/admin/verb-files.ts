@@ -60,7 +60,7 @@ const files: readonly VerbFile[] = [
   },
   {
     words: ['topic'],
-    load: async () => (await import('./verbs/static-topic-verbs.ts')).staticTopicVerbs,
+    load: async () => (await import('../modules/rocketmq/admin/commands/static-topic-verbs.ts')).staticTopicVerbs,
   },
   {
     words: ['topic'],
@@ -176,7 +176,7 @@ const files: readonly VerbFile[] = [
   },
   {
     words: ['device'],
-    load: async () => (await import('./verbs/device-verbs.ts')).deviceVerbs,
+    load: async () => (await import('../modules/mqtt/admin/commands/device-verbs.ts')).deviceVerbs,
   },
   {
     words: ['tls'],
@@ -208,31 +208,31 @@ const files: readonly VerbFile[] = [
   },
   {
     words: ['queue'],
-    load: async () => (await import('./verbs/queue-verbs.ts')).queueVerbs,
+    load: async () => (await import('../modules/amqp/admin/commands/queue-verbs.ts')).queueVerbs,
   },
   {
     words: ['exchange'],
-    load: async () => (await import('./verbs/exchange-verbs.ts')).exchangeVerbs,
+    load: async () => (await import('../modules/amqp/admin/commands/exchange-verbs.ts')).exchangeVerbs,
   },
   {
     words: ['binding'],
-    load: async () => (await import('./verbs/binding-verbs.ts')).bindingVerbs,
+    load: async () => (await import('../modules/amqp/admin/commands/binding-verbs.ts')).bindingVerbs,
   },
   {
     words: ['vhost'],
-    load: async () => (await import('./verbs/vhost-verbs.ts')).vhostVerbs,
+    load: async () => (await import('../modules/amqp/admin/commands/vhost-verbs.ts')).vhostVerbs,
   },
   {
     words: ['session'],
-    load: async () => (await import('./verbs/session-verbs.ts')).sessionVerbs,
+    load: async () => (await import('../modules/mqtt/admin/commands/session-verbs.ts')).sessionVerbs,
   },
   {
     words: ['retained'],
-    load: async () => (await import('./verbs/retained-verbs.ts')).retainedVerbs,
+    load: async () => (await import('../modules/mqtt/admin/commands/retained-verbs.ts')).retainedVerbs,
   },
   {
     words: ['mqtt'],
-    load: async () => (await import('./verbs/mqtt-verbs.ts')).mqttVerbs,
+    load: async () => (await import('../modules/mqtt/admin/commands/mqtt-verbs.ts')).mqttVerbs,
   },
   {
     words: ['tail', 'top'],
@@ -244,11 +244,11 @@ const files: readonly VerbFile[] = [
   },
   {
     words: ['import'],
-    load: async () => (await import('./verbs/import-verb.ts')).importVerbs,
+    load: async () => (await import('../modules/rocketmq/admin/commands/import-verb.ts')).importVerbs,
   },
   {
     words: ['definitions'],
-    load: async () => (await import('./verbs/definitions-verbs.ts')).definitionsVerbs,
+    load: async () => (await import('../modules/amqp/admin/commands/definitions-verbs.ts')).definitionsVerbs,
   },
   {
     words: ['bench'],
@@ -260,23 +260,23 @@ const files: readonly VerbFile[] = [
   },
   {
     words: ['controller'],
-    load: async () => (await import('./rocketmq-only/controller-verbs.ts')).controllerVerbs,
+    load: async () => (await import('../modules/rocketmq/admin/commands/controller-verbs.ts')).controllerVerbs,
   },
   {
     words: ['cold-read'],
-    load: async () => (await import('./verbs/cold-read-verbs.ts')).coldReadVerbs,
+    load: async () => (await import('../modules/rocketmq/admin/commands/cold-read-verbs.ts')).coldReadVerbs,
   },
   {
     words: ['rocksdb'],
-    load: async () => (await import('./rocketmq-only/rocksdb-verbs.ts')).rocksdbVerbs,
+    load: async () => (await import('../modules/rocketmq/admin/commands/rocksdb-verbs.ts')).rocksdbVerbs,
   },
   {
     words: ['lite'],
-    load: async () => (await import('./verbs/lite-verbs.ts')).liteVerbs,
+    load: async () => (await import('../modules/rocketmq/admin/commands/lite-verbs.ts')).liteVerbs,
   },
   {
     words: ['container', 'broker', 'topic', 'store', 'rocksdb'],
-    load: async () => (await import('./rocketmq-only/unsupported-verbs.ts')).unsupportedVerbs,
+    load: async () => (await import('../modules/rocketmq/admin/commands/unsupported-verbs.ts')).unsupportedVerbs,
   },
 ]
 

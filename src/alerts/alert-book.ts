@@ -1,5 +1,5 @@
 import type { Clock } from '../base/host.ts'
-import type { AlertTable } from '../broker/alerts/alert-table.ts'
+import type { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import type { Alert, AlertEnd, AlertKind } from '../protocol/body/alerts.ts'
 import type { IgnoredAlerts } from './ignored-alerts.ts'
 

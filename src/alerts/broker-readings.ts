@@ -1,5 +1,5 @@
 import { hasLeader, withoutLeader } from '../admin/cluster/raft-leader.ts'
-import { hostOf } from '../admin/replication/slave-entries.ts'
+import { hostOf } from '../admin/topology/replication/slave-entries.ts'
 import {
   copyProblems,
   downProblems,

@@ -1,6 +1,6 @@
 import { keeperDown, type TopologyProblem, topologyProblems } from '../admin/reports/topology-problems.ts'
 import { groupedBy } from '../base/lists.ts'
-import type { Catalogue } from '../broker/catalogue/catalogue.ts'
+import type { Catalogue } from '../broker/tables/catalogue/catalogue.ts'
 import { type Alert, CATALOGUE_ALERT_KINDS } from '../protocol/body/alerts.ts'
 import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { GROUPS } from '../protocol/catalogue/groups.ts'

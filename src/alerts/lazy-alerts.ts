@@ -1,6 +1,6 @@
 import { messageOf } from '../base/errors.ts'
 import type { Timer } from '../base/host.ts'
-import type { AlertCounts, Alerting } from '../broker/alerts/alerting.ts'
+import type { AlertCounts, Alerting } from '../broker/tables/alerts/alerting.ts'
 import type { AlertList } from '../protocol/body/alerts.ts'
 import type { AlertWatch, WatchParts } from './alert-watch.ts'
 

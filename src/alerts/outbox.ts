@@ -1,5 +1,5 @@
 import type { Clock, Logger, Timer } from '../base/host.ts'
-import type { AlertTable } from '../broker/alerts/alert-table.ts'
+import type { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import { endOf, type Notice, type Origin, startOf } from './notice.ts'
 import type { Webhook } from './webhook.ts'
 

@@ -6,7 +6,7 @@ import { runToEnd } from '../base/steps.ts'
 import { StateFile } from '../base/store-file.ts'
 import { readWorn } from '../base/twin.ts'
 import { type Reading, TwinnedFile, twinOf } from '../base/twinned-file.ts'
-import { longerTwins } from '../broker/metadata/journal-twins.ts'
+import { longerTwins } from '../broker/tables/metadata/journal-twins.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { JOURNAL_FOLDER, TWINS_FOLDER } from '../store/files/store-layout.ts'
 

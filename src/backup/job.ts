@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import type { Clock, File } from '../base/host.ts'
-import { TokenBucket } from '../broker/quotas/token-bucket.ts'
+import { TokenBucket } from '../broker/tables/quotas/token-bucket.ts'
 
 /** Bytes that are read or written at once. */
 export const CHUNK_BYTES = 1024 * 1024

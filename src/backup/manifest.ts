@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
-import { SEAT_FILE } from '../broker/tier/tier-state.ts'
+import { SEAT_FILE } from '../broker/tables/tier/tier-state.ts'
 import type { Manifest as SegmentList } from '../store/segments/manifest.ts'
 import { isSegmentName } from '../store/segments/segment-files.ts'
 import type { StoreSettings } from '../store/store-settings.ts'

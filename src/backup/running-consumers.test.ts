@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { PLAIN_PULL } from '../broker/pull/message-puller.ts'
-import type { PullWaiter } from '../broker/pull/pulls.ts'
+import { PLAIN_PULL } from '../modules/rocketmq/model/pull/message-puller.ts'
+import type { PullWaiter } from '../modules/rocketmq/model/pull/pulls.ts'
 import type { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
 import { sendSome, TestMachine } from './test-kit/test-backups.ts'
 

@@ -1,5 +1,5 @@
 import type { Disk } from '../base/host.ts'
-import { CatalogueTable } from '../broker/catalogue/catalogue-table.ts'
+import { CatalogueTable } from '../broker/tables/catalogue/catalogue-table.ts'
 import { DEVICE_USERS, USERS } from '../protocol/catalogue/access-kinds.ts'
 import type { EntryLog } from '../protocol/catalogue/entry-log.ts'
 import { LOST } from './hidden-hashes.ts'

@@ -1,6 +1,6 @@
 import type { Endpoint } from '../base/host.ts'
 import type { PopSettings } from './pop-settings.ts'
-import type { ColdSettings } from './quotas/cold-reads.ts'
+import type { ColdSettings } from './tables/quotas/cold-reads.ts'
 
 /**
  * Settings of a broker at its start. `server` creates them from the settings table. The names are

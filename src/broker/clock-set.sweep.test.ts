@@ -6,8 +6,8 @@ import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { DEDUP_KEY } from '../protocol/message/message-properties.ts'
 import { subscriptionGroupConfig } from '../protocol/model/subscription-group-config.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from './test-kit/broker-fixture.ts'
-import { TestPops } from './test-kit/test-pops.ts'
-import { TestTransactions } from './test-kit/test-transactions.ts'
+import { TestPops } from '../modules/rocketmq/test-kit/test-pops.ts'
+import { TestTransactions } from '../modules/rocketmq/test-kit/test-transactions.ts'
 
 const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS

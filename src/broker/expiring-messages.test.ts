@@ -4,7 +4,7 @@ import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { MessageSysFlag } from '../protocol/message/sys-flag.ts'
 import { silentLog, TEST_START_MS, testHost, testSettings } from '../store/test-kit/test-store.ts'
-import { ConsumeProgress } from './admin/consume-progress.ts'
+import { ConsumeProgress } from '../modules/rocketmq/model/admin/consume-progress.ts'
 import { BrokerFixture } from './test-kit/broker-fixture.ts'
 
 const MINUTE_MS = 60_000

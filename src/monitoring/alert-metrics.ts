@@ -1,5 +1,5 @@
 import { counter, gauge, type Metric, one, type Sample } from '../base/metric.ts'
-import type { AlertCounts } from '../broker/alerts/alerting.ts'
+import type { AlertCounts } from '../broker/tables/alerts/alerting.ts'
 import type { Broker } from '../broker/broker.ts'
 import { ALERT_KINDS } from '../protocol/body/alerts.ts'
 

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { SERIES_MAX } from '../base/metric.ts'
 import { runToEnd } from '../base/steps.ts'
 import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
-import { TestPops } from '../broker/test-kit/test-pops.ts'
+import { TestPops } from '../modules/rocketmq/test-kit/test-pops.ts'
 import { QueuesFixture } from '../broker/test-kit/test-queues.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
 

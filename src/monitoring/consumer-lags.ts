@@ -1,9 +1,9 @@
 import { type Sample, SERIES_MAX } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
-import { groupExists, hasLag, isSubscribed, lagIn } from '../broker/offsets/unread.ts'
-import { ownLagIn } from '../broker/retry/retry-lags.ts'
+import type { GroupTopicState } from '../broker/topics/offsets/consumer-offsets.ts'
+import { groupExists, hasLag, isSubscribed, lagIn } from '../broker/topics/offsets/unread.ts'
+import { ownLagIn } from '../broker/topics/retries/retry-lags.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
 import type { ConsumeQueue } from '../store/consume-queue/consume-queue.ts'
 

@@ -1,6 +1,6 @@
 import type { RequestCount } from '../base/bucket.ts'
 import { counter, gauge, type Metric, one } from '../base/metric.ts'
-import type { TierStatus } from '../broker/tier/tier-status.ts'
+import type { TierStatus } from '../broker/tables/tier/tier-status.ts'
 
 interface Source {
   readonly tier: TierStatus | undefined

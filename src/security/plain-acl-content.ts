@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Document } from 'yaml'
-import { readYaml, type YamlValue } from '../admin/yaml/yaml-value.ts'
+import { readYaml, type YamlValue } from '../admin/formats/yaml/yaml-value.ts'
 import type { PlainAccount, PlainAccounts } from '../auth/plain-accounts.ts'
 import { MqError } from '../base/errors.ts'
 import { textOf } from './plain-acl-edit.ts'

@@ -1,4 +1,4 @@
-import type { YamlValue } from '../admin/yaml/yaml-value.ts'
+import type { YamlValue } from '../admin/formats/yaml/yaml-value.ts'
 import { type PlainAccount, PlainAccounts } from '../auth/plain-accounts.ts'
 
 /** What plain_acl.yml has. */

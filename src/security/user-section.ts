@@ -4,7 +4,7 @@ import { UserView } from '../auth/user-view.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Logger } from '../base/host.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { Section } from '../broker/catalogue/section.ts'
+import type { Section } from '../broker/tables/catalogue/section.ts'
 import { USERS, type UserEntry } from '../protocol/catalogue/access-kinds.ts'
 
 /** The users of a broker in any role. In a catalogue, each member of a group takes them from its own copy. */

@@ -7,7 +7,7 @@ import { messageOf } from '../base/errors.ts'
 import type { Disk, Host } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
-import { Metadata } from '../broker/metadata/metadata.ts'
+import { Metadata } from '../broker/tables/metadata/metadata.ts'
 
 export interface UserStoreSettings {
   readonly authenticationEnabled: boolean

@@ -1,11 +1,11 @@
-import { amqpManagement } from '../gateways/amqp/management/protocol.ts'
-import { amqp } from '../gateways/amqp/protocol.ts'
-import { grpc } from '../gateways/grpc/protocol.ts'
-import { kafka } from '../gateways/kafka/protocol.ts'
-import { mqtt } from '../gateways/mqtt/protocol.ts'
-import { openwire } from '../gateways/openwire/protocol.ts'
-import { rocketmq } from '../gateways/rocketmq/protocol.ts'
-import { stomp } from '../gateways/stomp/protocol.ts'
+import { amqpManagement } from '../modules/amqp/amqp091/management/protocol.ts'
+import { amqp } from '../modules/amqp/amqp091/protocol.ts'
+import { grpc } from '../modules/rocketmq/grpc/protocol.ts'
+import { kafka } from '../modules/kafka/gateway/protocol.ts'
+import { mqtt } from '../modules/mqtt/gateway/protocol.ts'
+import { openwire } from '../modules/amqp/openwire/protocol.ts'
+import { rocketmq } from '../modules/rocketmq/remoting/protocol.ts'
+import { stomp } from '../modules/amqp/stomp/protocol.ts'
 
 /** The protocols of a server, in the order of its output. */
 export const protocols = [rocketmq, grpc, kafka, amqp, amqpManagement, mqtt, openwire, stomp] as const

@@ -1,5 +1,5 @@
 import { readdirSync } from 'node:fs'
-import type { BodySchemas } from '../admin/schemas/body-schemas.ts'
+import type { BodySchemas } from '../admin/formats/schemas/body-schemas.ts'
 import { httpGet } from '../base/host/real/http-calls.ts'
 import { readWrittenFile } from '../base/host/real/written-file.ts'
 import type { Clock } from '../base/host.ts'
@@ -9,7 +9,7 @@ export function schemasOf(path: string | undefined, clock: Clock): (() => Promis
   if (!path) return undefined
   let loading: Promise<BodySchemas> | undefined
   return () => {
-    loading ??= import('../admin/schemas/operator-schemas.ts').then(
+    loading ??= import('../admin/formats/schemas/operator-schemas.ts').then(
       ({ OperatorSchemas }) =>
         new OperatorSchemas(path, {
           clock,

@@ -28,7 +28,7 @@ import { CHECKPOINT_FILE } from './recovery/rocketmq-checkpoint.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { AGES_FILE } from './retention/ages-note.ts'
 import { JOURNAL_RESERVE_FILE, RESERVE_FILE, START_RESERVE_FILE } from './retention/reserve-file.ts'
-import { SCRUB_FILE } from './scrub/scrubber.ts'
+import { SCRUB_FILE } from './damage/scrub/scrubber.ts'
 import { MANIFEST_FOLDER, RUNS_FOLDER } from './segments/segment-files.ts'
 import { FORMAT_FILE } from './store-format.ts'
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ConsumeProgress } from '../broker/admin/consume-progress.ts'
+import { ConsumeProgress } from '../modules/rocketmq/model/admin/consume-progress.ts'
 import { storeInfo } from '../broker/admin/runtime-info.ts'
-import { TierChecks } from '../broker/reports/tier-checks.ts'
+import { TierChecks } from '../broker/admin/reports/tier-checks.ts'
 import { tierInfoOf } from '../protocol/body/tier-reports.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { asOlderSettings } from '#ternmq/broker/test-kit/older-settings.ts'
-import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
+import { kafkaState } from '#ternmq/modules/kafka/model/kafka-state.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { until } from '../harness/eventually.ts'

@@ -3,13 +3,13 @@ import { describe, it, type TestContext } from 'node:test'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import type { Endpoint } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { signedBy, TestGrpcClient, type TestHeaders } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
+import { signedBy, TestGrpcClient, type TestHeaders } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
 import {
   assertStatus,
   message,
   messagesIn,
   receiveRequest,
-} from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import kafkajs, { type Admin } from 'kafkajs'
-import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
+import { kafkaState } from '#ternmq/modules/kafka/model/kafka-state.ts'
 import { jsonCall } from '#ternmq/protocol/catalogue/calls.ts'
 import { planOf } from '#ternmq/protocol/catalogue/slot-plan.ts'
 import { eventually, until } from '../harness/eventually.ts'

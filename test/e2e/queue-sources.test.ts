@@ -5,18 +5,18 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { TestSource } from '#ternmq/broker/test-kit/test-source.ts'
-import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
+import { TestGrpcClient } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
 import {
   assertStatus,
   bodiesOf,
   messagesIn,
   receiveRequest,
-} from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
-import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
-import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from '#ternmq/gateways/kafka/fetch/list-offsets-api.ts'
-import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
-import { fetchedRecords, fetchOf, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
+import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
+import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
+import { ListOffsets, Wanted } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
+import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
+import { fetchedRecords, fetchOf, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import { lagsOf } from '#ternmq/monitoring/consumer-lags.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'

@@ -9,8 +9,8 @@ import {
   readRecords,
   type TestRecord,
 } from '#ternmq/broker/test-kit/test-retention.ts'
-import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
-import { NOTHING_OPEN } from '#ternmq/gateways/kafka/state/transaction-state.ts'
+import { kafkaState } from '#ternmq/modules/kafka/model/kafka-state.ts'
+import { NOTHING_OPEN } from '#ternmq/modules/kafka/model/transaction-state.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { deleteBelow } from '#ternmq/store/files/delete-below.ts'

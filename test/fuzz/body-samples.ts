@@ -5,7 +5,7 @@ import {
   decodeGroupSubscription,
   encodeGroupForbidden,
   encodeGroupSubscription,
-} from '#ternmq/protocol/body/group-subscription.ts'
+} from '#ternmq/modules/rocketmq/model/bodies/group-subscription.ts'
 import {
   decodeConsumerStatus,
   decodeConsumerStatusTable,

@@ -4,9 +4,9 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { testHost } from '#ternmq/broker/test-kit/broker-fixture.ts'
-import { Code } from '#ternmq/gateways/grpc/codec/generated/definition.ts'
-import { GrpcStatus } from '#ternmq/gateways/grpc/status.ts'
-import { KeptLog } from '#ternmq/gateways/grpc/test-kit/kept-log.ts'
+import { Code } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
+import { GrpcStatus } from '#ternmq/modules/rocketmq/grpc/status.ts'
+import { KeptLog } from '#ternmq/modules/rocketmq/grpc/test-kit/kept-log.ts'
 import {
   callFrames,
   FrameType,
@@ -17,8 +17,8 @@ import {
   prefixOf,
   RawClient,
   SETTINGS_ACK,
-} from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
-import { message, TestGrpc } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/raw-frames.ts'
+import { message, TestGrpc } from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
 import { bytesOf, changedBytesOf, oneOf, type Sample, samplesOf } from './grpc-samples.ts'
 import { withBytesChanged } from './mutation.ts'
 

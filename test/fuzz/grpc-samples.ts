@@ -1,11 +1,11 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { type Codec, encode } from '#ternmq/gateways/grpc/codec/codec.ts'
-import { ClientType, FilterType, MessageType } from '#ternmq/gateways/grpc/codec/generated/definition.ts'
-import { methods } from '#ternmq/gateways/grpc/codec/generated/service.ts'
-import { timeOf } from '#ternmq/gateways/grpc/codec/times.ts'
-import type { MethodName } from '#ternmq/gateways/grpc/methods.ts'
-import { message, receiveRequest, type TestGrpc } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
+import { type Codec, encode } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
+import { ClientType, FilterType, MessageType } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
+import { methods } from '#ternmq/modules/rocketmq/grpc/codec/generated/service.ts'
+import { timeOf } from '#ternmq/modules/rocketmq/grpc/codec/times.ts'
+import type { MethodName } from '#ternmq/modules/rocketmq/grpc/methods.ts'
+import { message, receiveRequest, type TestGrpc } from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
 import { withBytesChanged } from './mutation.ts'
 
 /** A valid request. */

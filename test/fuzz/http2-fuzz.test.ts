@@ -8,7 +8,7 @@ import {
   headerBlock,
   numberFrame,
   opening,
-} from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/raw-frames.ts'
 import { EchoServer, echoEngine, REQUEST, runSessions } from './http2-sessions.ts'
 
 // For a longer run: FUZZ_ROUNDS=10000 npm test -- http2-fuzz. FUZZ_SEED repeats a run with the seed it printed.

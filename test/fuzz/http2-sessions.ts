@@ -14,7 +14,7 @@ import {
   opening,
   SETTINGS_ACK,
   splitFrames,
-} from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/raw-frames.ts'
 import { Http2Engine, INPUT_BYTES } from '#ternmq/transport/http2/http2-engine.ts'
 import { Http2Session } from '#ternmq/transport/http2/http2-session.ts'
 import { type Http2Stream, headerList } from '#ternmq/transport/http2/http2-stream.ts'

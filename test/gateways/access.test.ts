@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { fullPermission, NO_GRANTS } from '#ternmq/auth/host-grants.ts'
-import { HostSession } from '#ternmq/gateways/jms/client/host-session.ts'
+import { HostSession } from '#ternmq/modules/amqp/jms/client/host-session.ts'
 import { type AuditPart, decodeAuditPage } from '#ternmq/protocol/body/audit-entries.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'

@@ -3,21 +3,21 @@ import { describe, it } from 'node:test'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { HostError } from '#ternmq/broker/exchanges/model/host-error.ts'
+import { HostError } from '#ternmq/modules/amqp/model/types/host-error.ts'
 import { QueueMessage } from '#ternmq/broker/queues/model/queue-message.ts'
-import { AmqpError, REPLY_CODES } from '#ternmq/gateways/amqp/codec/amqp-error.ts'
-import { PAYLOAD_AT } from '#ternmq/gateways/amqp/codec/frames.ts'
-import { methodFrame, readMethod } from '#ternmq/gateways/amqp/codec/methods.ts'
-import { headWith } from '#ternmq/gateways/amqp/codec/properties.ts'
-import { WireReader } from '#ternmq/gateways/amqp/codec/wire-reader.ts'
-import { AmqpFormat } from '#ternmq/gateways/amqp/format/amqp-format.ts'
-import { HeadScan } from '#ternmq/gateways/amqp/format/head-scan.ts'
-import { TestAmqp } from '#ternmq/gateways/amqp/test-kit/test-amqp.ts'
+import { AmqpError, REPLY_CODES } from '#ternmq/modules/amqp/amqp091/codec/amqp-error.ts'
+import { PAYLOAD_AT } from '#ternmq/modules/amqp/amqp091/codec/frames.ts'
+import { methodFrame, readMethod } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
+import { headWith } from '#ternmq/modules/amqp/amqp091/codec/properties.ts'
+import { WireReader } from '#ternmq/modules/amqp/amqp091/codec/wire-reader.ts'
+import { AmqpFormat } from '#ternmq/modules/amqp/amqp091/format/amqp-format.ts'
+import { HeadScan } from '#ternmq/modules/amqp/amqp091/format/head-scan.ts'
+import { TestAmqp } from '#ternmq/modules/amqp/amqp091/test-kit/test-amqp.ts'
 import {
   openingFrames,
   publishFrames,
   type TestAmqpClient,
-} from '#ternmq/gateways/amqp/test-kit/test-client.ts'
+} from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
 import { damaged, drawnFields, drawnProperties, METHOD_NAMES, oneOf } from './drawn-frames.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 100)

@@ -3,9 +3,9 @@ import { it } from 'node:test'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { TestAmqp } from '#ternmq/gateways/amqp/test-kit/test-amqp.ts'
-import { AMQP_HEADER, SASL_HEADER } from '#ternmq/gateways/amqp10/codec/protocol-headers.ts'
-import { TestAmqp10Client } from '#ternmq/gateways/amqp10/test-kit/test-client.ts'
+import { TestAmqp } from '#ternmq/modules/amqp/amqp091/test-kit/test-amqp.ts'
+import { AMQP_HEADER, SASL_HEADER } from '#ternmq/modules/amqp/amqp10/codec/protocol-headers.ts'
+import { TestAmqp10Client } from '#ternmq/modules/amqp/amqp10/test-kit/test-client.ts'
 import {
   consuming,
   type Field,
@@ -15,7 +15,7 @@ import {
   transactionId,
   transfer,
   valued,
-} from '#ternmq/gateways/amqp10/test-kit/test-frames.ts'
+} from '#ternmq/modules/amqp/amqp10/test-kit/test-frames.ts'
 import { damaged, oneOf } from './drawn-frames.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 60)

@@ -6,7 +6,7 @@ import { HostLogin } from '#ternmq/access/host-login.ts'
 import { HostAccounts } from '#ternmq/auth/host-accounts.ts'
 import { testPem, testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
-import { HostSession } from '#ternmq/gateways/jms/client/host-session.ts'
+import { HostSession } from '#ternmq/modules/amqp/jms/client/host-session.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { addressAt } from './sites.ts'
 

@@ -1,9 +1,9 @@
 import type { Broker, FeatureFactory } from '#ternmq/broker/broker.ts'
-import type { BrokerFeature, Takeover } from '#ternmq/broker/lifecycle/broker-feature.ts'
-import { KeyedTable } from '#ternmq/broker/metadata/keyed-table.ts'
-import { LoggedTable } from '#ternmq/broker/metadata/logged-table.ts'
-import type { StoredTable } from '#ternmq/broker/metadata/metadata.ts'
-import { jsonEntries } from '#ternmq/broker/metadata/table-codec.ts'
+import type { BrokerFeature, Takeover } from '#ternmq/broker/tables/lifecycle/broker-feature.ts'
+import { KeyedTable } from '#ternmq/broker/tables/metadata/keyed-table.ts'
+import { LoggedTable } from '#ternmq/broker/tables/metadata/logged-table.ts'
+import type { StoredTable } from '#ternmq/broker/tables/metadata/metadata.ts'
+import { jsonEntries } from '#ternmq/broker/tables/metadata/table-codec.ts'
 
 /** State as a new protocol would have it, with one table of each kind. */
 export class BindingState implements BrokerFeature {

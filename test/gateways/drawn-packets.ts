@@ -1,7 +1,7 @@
 import type { IConnectPacket, IPublishPacket, ISubscribePacket, Packet, QoS } from 'mqtt-packet'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import type { Level } from '#ternmq/gateways/mqtt/codec/packets.ts'
+import type { Level } from '#ternmq/modules/mqtt/gateway/codec/packets.ts'
 import { oneOf } from './drawn-frames.ts'
 
 const TOPICS = ['a', 'a/b', '/', '$x/a', '\ufeffé/温/😀', '__proto__', 'x'.repeat(120)]

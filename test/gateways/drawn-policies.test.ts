@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/client'
-import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
+import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
 import { basic, GUARDED, ROOT } from '../e2e/guarded.ts'

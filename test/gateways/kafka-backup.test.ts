@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { sendSome, TestMachine } from '#ternmq/backup/test-kit/test-backups.ts'
 import { TEST_TOPIC, TestProducers } from '#ternmq/broker/test-kit/test-producers.ts'
-import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
+import { kafkaState } from '#ternmq/modules/kafka/model/kafka-state.ts'
 
 /**
  * Backs up a broker that gets its first transactions at one of the pauses of the backup.

@@ -1,5 +1,5 @@
 import type { Connection } from '#ternmq/base/host.ts'
-import type { Gateway, GatewayContext } from '#ternmq/gateways/contract/gateway.ts'
+import type { Gateway, GatewayContext } from '#ternmq/modules/contract/gateway.ts'
 import { ConnectionServer } from '#ternmq/transport/connection-server.ts'
 import { LineConnection, type LineSettings } from './line-connection.ts'
 

@@ -1,5 +1,5 @@
 import { dynamic, integer } from '#ternmq/base/setting.ts'
-import type { Protocol } from '#ternmq/gateways/contract/protocol.ts'
+import type { Protocol } from '#ternmq/modules/contract/protocol.ts'
 import { bindingState } from './binding-state.ts'
 import { LineGateway } from './line-gateway.ts'
 

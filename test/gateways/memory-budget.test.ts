@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '#ternmq/base/steps.ts'
-import { OPERATOR } from '#ternmq/broker/exchanges/model/clients.ts'
-import { TestAmqp } from '#ternmq/gateways/amqp/test-kit/test-amqp.ts'
-import type { TestGateway } from '#ternmq/gateways/contract/test-kit/test-gateway.ts'
-import { TestMqtt } from '#ternmq/gateways/mqtt/test-kit/test-mqtt.ts'
-import { TestStomp } from '#ternmq/gateways/stomp/test-kit/test-stomp.ts'
+import { OPERATOR } from '#ternmq/modules/amqp/model/types/clients.ts'
+import { TestAmqp } from '#ternmq/modules/amqp/amqp091/test-kit/test-amqp.ts'
+import type { TestGateway } from '#ternmq/modules/contract/test-kit/test-gateway.ts'
+import { TestMqtt } from '#ternmq/modules/mqtt/gateway/test-kit/test-mqtt.ts'
+import { TestStomp } from '#ternmq/modules/amqp/stomp/test-kit/test-stomp.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 
 const LIMIT = 400_000

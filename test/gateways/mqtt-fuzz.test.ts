@@ -4,7 +4,7 @@ import { generate, type Packet, parser } from 'mqtt-packet'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Connection, Random } from '#ternmq/base/host.ts'
-import { TestMqtt } from '#ternmq/gateways/mqtt/test-kit/test-mqtt.ts'
+import { TestMqtt } from '#ternmq/modules/mqtt/gateway/test-kit/test-mqtt.ts'
 import { damaged, oneOf } from './drawn-frames.ts'
 import { DrawnPackets } from './drawn-packets.ts'
 

@@ -5,15 +5,15 @@ import { NEW_BUFFERS } from '#ternmq/base/buffers.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { StompReader } from '#ternmq/gateways/stomp/codec/frame-reader.ts'
-import { linesIn, VERSIONS } from '#ternmq/gateways/stomp/codec/headers.ts'
-import { convertedLines } from '#ternmq/gateways/stomp/codec/stomp-format.ts'
+import { StompReader } from '#ternmq/modules/amqp/stomp/codec/frame-reader.ts'
+import { linesIn, VERSIONS } from '#ternmq/modules/amqp/stomp/codec/headers.ts'
+import { convertedLines } from '#ternmq/modules/amqp/stomp/codec/stomp-format.ts'
 import {
   frameBytes,
   type TestHeaders,
   type TestStompClient,
-} from '#ternmq/gateways/stomp/test-kit/test-client.ts'
-import { TestStomp } from '#ternmq/gateways/stomp/test-kit/test-stomp.ts'
+} from '#ternmq/modules/amqp/stomp/test-kit/test-client.ts'
+import { TestStomp } from '#ternmq/modules/amqp/stomp/test-kit/test-stomp.ts'
 import { damaged, oneOf } from './drawn-frames.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 100)

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
-import { batchOf, produceOf } from '#ternmq/gateways/kafka/test-kit/test-batches.ts'
-import { TestKafka } from '#ternmq/gateways/kafka/test-kit/test-kafka.ts'
+import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
+import { batchOf, produceOf } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
+import { TestKafka } from '#ternmq/modules/kafka/test-kit/test-kafka.ts'
 import { lagOf, storedMessages } from '#ternmq/testing/stored-messages.ts'
 
 async function withBatch(t: TestContext): Promise<Broker> {

@@ -2,8 +2,8 @@ import type { TestContext } from 'node:test'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
-import { SaslAuthenticate, SaslHandshake } from '#ternmq/gateways/kafka/sasl/sasl-api.ts'
-import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
+import { SaslAuthenticate, SaslHandshake } from '#ternmq/modules/kafka/gateway/sasl/sasl-api.ts'
+import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 
 /** Connects to a Kafka port, and logs in with PLAIN. Rejects with the broker's text. */
 export async function logIn(

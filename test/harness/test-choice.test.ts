@@ -14,9 +14,9 @@ import {
 const TESTS = [
   'bench/soak/result.test.ts',
   'src/admin/table.test.ts',
-  'src/broker/retry/retry.test.ts',
-  'src/gateways/amqp/limits.test.ts',
-  'src/gateways/amqp10/links.test.ts',
+  'src/modules/rocketmq/model/retry/retry.test.ts',
+  'src/modules/amqp/amqp091/limits.test.ts',
+  'src/modules/amqp/amqp10/links.test.ts',
   'src/modules/mqtt/model/wills.test.ts',
   'test/e2e/amqp-topics.test.ts',
   'test/e2e/jms-ports.test.ts',
@@ -33,12 +33,12 @@ function chosen(path: string, tests = TESTS): readonly string[] | undefined {
 
 describe('the tests of a change', () => {
   const cases = {
-    'src/gateways/amqp/codec/frame.ts': ['src/gateways/amqp/limits.test.ts', 'test/e2e/amqp-topics.test.ts'],
-    'src/gateways/amqp10': ['src/gateways/amqp10/links.test.ts', 'test/e2e/jms-ports.test.ts'],
-    'src/gateways/rocketmq/send.ts': ['test/e2e/retry.test.ts'],
+    'src/modules/amqp/amqp091/codec/frame.ts': ['src/modules/amqp/amqp091/limits.test.ts', 'test/e2e/amqp-topics.test.ts'],
+    'src/modules/amqp/amqp10': ['src/modules/amqp/amqp10/links.test.ts', 'test/e2e/jms-ports.test.ts'],
+    'src/modules/rocketmq/remoting/send.ts': ['test/e2e/retry.test.ts'],
     'src/modules/mqtt/module.ts': ['src/modules/mqtt/model/wills.test.ts', 'test/e2e/mqtt/wills.test.ts'],
     'src/admin/verbs/queue.ts': ['src/admin/table.test.ts', 'test/e2e/queue-verbs.test.ts'],
-    'src/gateways/amqp/README.md': ['test/reference-docs.test.ts'],
+    'src/modules/amqp/amqp091/README.md': ['test/reference-docs.test.ts'],
     'test/e2e/mqtt/client.ts': ['test/e2e/mqtt/wills.test.ts'],
     'bench/soak/probe.ts': ['bench/soak/result.test.ts'],
     'test/kafka/run.mjs': [],
@@ -49,7 +49,7 @@ describe('the tests of a change', () => {
 
   it('are all unit tests and one file per protocol below the gateways, also for a new layer', () => {
     const files = [...TESTS.slice(1, 6), 'test/e2e/amqp-topics.test.ts', 'test/e2e/jms-ports.test.ts']
-    for (const path of ['src/store/log.ts', 'src/gateways/contract/port.ts', 'src/new/a.ts', 'package.json'])
+    for (const path of ['src/store/log.ts', 'src/modules/contract/port.ts', 'src/new/a.ts', 'package.json'])
       assert.deepEqual(chosen(path), files, path)
   })
 

@@ -48,7 +48,7 @@ import {
   decodeAssignments,
   encodeAssignmentQuery,
   encodeAssignments,
-} from '#ternmq/protocol/body/query-assignment.ts'
+} from '#ternmq/modules/rocketmq/model/bodies/query-assignment.ts'
 import {
   decodeRegisterBrokerBody,
   encodeRegisterBrokerBody,

@@ -1,5 +1,5 @@
-import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
-import { batchOf, produceOf } from '#ternmq/gateways/kafka/test-kit/test-batches.ts'
+import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
+import { batchOf, produceOf } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
 import type { RawAmqp } from '../../peer/raw-amqp.ts'
 import type { LoadRun, Loads } from '../load-run.ts'
 import { amqp, amqpMessage, fill, kafka, manage, mqtt, receive, times } from './clients.ts'

@@ -1,4 +1,4 @@
-import { methodFrame } from '#ternmq/gateways/amqp/codec/methods.ts'
+import { methodFrame } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
 import { pause } from '../../peer/interruption.ts'
 import type { LoadRun, Loads } from '../load-run.ts'
 import { amqp, mqtt, receive, SMALL, stomp } from './clients.ts'

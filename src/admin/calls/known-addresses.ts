@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { refusedBrokers } from '../cluster/refused-brokers.ts'
-import { replicationGroups } from '../replication/replication-groups.ts'
+import { replicationGroups } from '../topology/replication/replication-groups.ts'
 import type { VerbContext } from '../verb.ts'
 import type { Call } from './call.ts'
 

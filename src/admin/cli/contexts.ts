@@ -20,7 +20,7 @@ export async function readContexts(environment: CliEnvironment): Promise<Context
   const content = environment.readFileIfThere(pathOf(environment))
   if (!content) return { current: undefined, namesrvByName: new Map() }
   // loaded for this file alone: it takes longer than most commands
-  const { readYaml } = await import('../yaml/yaml-value.ts')
+  const { readYaml } = await import('../formats/yaml/yaml-value.ts')
   try {
     const file = readYaml({ path: pathOf(environment), content, kind: 'invalidParameter' })
     const { contexts, current } = file.fields(['current', 'contexts'])

@@ -9,7 +9,7 @@ import { type FastJsonObject, readFastJson } from '../../protocol/json/fastjson.
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import type { YamlValue } from '../yaml/yaml-value.ts'
+import type { YamlValue } from '../formats/yaml/yaml-value.ts'
 import { entryOf, type Named, sortedTable } from './file-entries.ts'
 
 export interface FileUser {

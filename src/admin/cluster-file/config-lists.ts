@@ -8,7 +8,7 @@ import {
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import { readTopicConfig, type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
-import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
+import { readYaml, type YamlValue } from '../formats/yaml/yaml-value.ts'
 
 /** Returns the requests for a broker that has these entries. What the file does not name stays as it is. */
 type ConfigList<Config> = (known: ReadonlyMap<string, Config>) => Config[]

@@ -1,7 +1,7 @@
 import { type AttributeRules, alterAttributes } from '../../protocol/model/attributes.ts'
 import type { NameKind } from '../../protocol/model/dialect.ts'
 import { checkGroup, checkTopic } from '../../protocol/model/names.ts'
-import type { YamlValue } from '../yaml/yaml-value.ts'
+import type { YamlValue } from '../formats/yaml/yaml-value.ts'
 
 /** Entries of a cluster file by their names. */
 export type Named<Entry> = Readonly<Record<string, Entry>>

@@ -8,7 +8,7 @@ import {
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
-import type { YamlValue } from '../yaml/yaml-value.ts'
+import type { YamlValue } from '../formats/yaml/yaml-value.ts'
 import {
   attributeChanges,
   checkNewName,

@@ -14,7 +14,7 @@ import {
   type TopicFilterType,
   topicConfig,
 } from '../../protocol/model/topic-config.ts'
-import type { YamlValue } from '../yaml/yaml-value.ts'
+import type { YamlValue } from '../formats/yaml/yaml-value.ts'
 import {
   attributeChanges,
   checkNewName,

@@ -9,15 +9,15 @@ import { partsOfProblem } from '../cluster/problem-text.ts'
 import { fencedMembers } from '../cluster/refused-brokers.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { counted } from '../output/rows.ts'
-import { raftFindings } from '../replication/raft-findings.ts'
+import { raftFindings } from '../topology/replication/raft-findings.ts'
 import {
   type GroupMember,
   missingCopies,
   type ReplicationGroup,
   replicationGroups,
-} from '../replication/replication-groups.ts'
-import { REFUSES } from '../replication/replication-report.ts'
-import { hostOf } from '../replication/slave-entries.ts'
+} from '../topology/replication/replication-groups.ts'
+import { REFUSES } from '../topology/replication/replication-report.ts'
+import { hostOf } from '../topology/replication/slave-entries.ts'
 import { IF_SLOW, isUnanswered } from './address-checks.ts'
 import type { Report } from './report.ts'
 

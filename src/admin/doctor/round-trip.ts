@@ -4,7 +4,7 @@ import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { allowMissingTopic, type BrokerAddress, isForbidden, isSilence } from '../cluster/cluster.ts'
-import { QueueReader } from '../queues/queue-reader.ts'
+import { QueueReader } from '../groups/queue-reader.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { type Report, SKIPPED } from './report.ts'
 

@@ -1,7 +1,7 @@
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { bodyOf } from '../dialects/message-content.ts'
-import type { BodySchemas, Origin } from '../schemas/body-schemas.ts'
+import type { BodySchemas, Origin } from '../formats/schemas/body-schemas.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
 
 /** The allowances of one body, and of all bodies of a list. */

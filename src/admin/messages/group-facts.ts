@@ -12,7 +12,7 @@ import { groupAt } from '../cluster/broker-tables.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { consumersIfAny } from '../groups/group-progress.ts'
-import { isCopyOf, withSameKey } from '../resend/resend.ts'
+import { isCopyOf, withSameKey } from './resend/resend.ts'
 import type { FoundMessage } from './topic-scan.ts'
 
 /** What the broker of a message knows about it and one group. */

@@ -7,7 +7,7 @@ import { isDlqTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { ExpressionType } from '../../protocol/model/subscription-data.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
-import { CONSUMERS_WAIT, holdsText, SEE_PENDING } from '../queues/held-queues.ts'
+import { CONSUMERS_WAIT, holdsText, SEE_PENDING } from '../groups/held-queues.ts'
 import type { GroupFacts } from './group-facts.ts'
 import { subscriptionFilter } from './message-filter.ts'
 

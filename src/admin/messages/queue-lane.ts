@@ -1,6 +1,6 @@
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { QueueReader } from '../queues/queue-reader.ts'
+import type { QueueReader } from '../groups/queue-reader.ts'
 
 /** Messages per pull. Brokers return fewer if the messages are large. */
 const PULL_COUNT_MAX = 256

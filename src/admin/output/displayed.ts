@@ -1,4 +1,4 @@
-import type { Decoded } from '../schemas/body-schemas.ts'
+import type { Decoded } from '../formats/schemas/body-schemas.ts'
 import { JsonOnly, type Row, type Value } from '../verb.ts'
 
 /** Adds to the cell `display`, which has the cells that people see with other values than programs. */

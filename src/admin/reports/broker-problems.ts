@@ -14,7 +14,7 @@ import { DISK_PERCENT, diskPercentOf, MEMORY_PERCENT } from '../cluster/runtime-
 import { damagedObjectsText, isPlannedUsage, isUploadLate, uploadLagText } from '../cluster/tier-health.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
-import type { ReplicationGroup } from '../replication/replication-groups.ts'
+import type { ReplicationGroup } from '../topology/replication/replication-groups.ts'
 import type { BrokerSummary } from './broker-summaries.ts'
 import type { Problem } from './problem.ts'
 import { messagesIn, statsOf } from './rocketmq-topics.ts'

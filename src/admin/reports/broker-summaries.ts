@@ -17,8 +17,8 @@ import {
   missingCopies,
   type ReplicationGroup,
   replicationGroups,
-} from '../replication/replication-groups.ts'
-import type { Registered } from '../replication/replication-report.ts'
+} from '../topology/replication/replication-groups.ts'
+import type { Registered } from '../topology/replication/replication-report.ts'
 import type { Row } from '../verb.ts'
 import { sumOf } from './merge.ts'
 import type { Survey } from './survey.ts'

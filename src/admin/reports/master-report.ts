@@ -1,4 +1,4 @@
-import { decodeHostReport } from '../../protocol/body/host-reports.ts'
+import { decodeHostReport } from '../../modules/amqp/model/types/host-reports.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
 import { isLacking } from './survey.ts'
 

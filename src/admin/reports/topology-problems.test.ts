@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type Machine, withMember } from '../../protocol/catalogue/machines.ts'
 import type { Overview } from '../../protocol/catalogue/overview.ts'
-import type { Topology } from '../catalogue/topology.ts'
+import type { Topology } from '../topology/catalogue/topology.ts'
 import { topologyProblems } from './topology-problems.ts'
 
 const LIVE = { liveness: 'live', applied: 7, problem: '' } as const

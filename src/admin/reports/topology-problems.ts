@@ -8,7 +8,7 @@ import {
   machineStates,
   memberTitle,
   type Topology,
-} from '../catalogue/topology.ts'
+} from '../topology/catalogue/topology.ts'
 import { ternmq } from '../output/shell-words.ts'
 import type { Problem } from './problem.ts'
 

@@ -10,7 +10,7 @@ import { topicAt } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import { partitionsAt } from '../cluster/topic-partitions.ts'
-import { propertyPairs } from '../message-file/message-fields.ts'
+import { propertyPairs } from '../formats/message-fields.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
 
 /** A new value for a setting of a protocol. An empty one restores the default. */

@@ -1,7 +1,7 @@
 import { USERS } from '../../protocol/catalogue/access-kinds.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import type { FollowerState, Overview } from '../../protocol/catalogue/overview.ts'
-import { CatalogueReader } from '../catalogue/catalogue-reader.ts'
+import { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import { type BrokerAddress, type BrokerChoice, isMaster } from '../cluster/cluster.ts'
 import type { VerbContext } from '../verb.ts'
 

@@ -4,7 +4,7 @@ import { type BrokerAddress, type BrokerChoice, isMaster, slavesWithoutMaster } 
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { flag, optional } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
-import { reportOf } from '../replication/replication-report.ts'
+import { reportOf } from '../topology/replication/replication-report.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { foreignUsers } from './foreign-users.ts'
 import { JoinedServers, oncePerCatalogue } from './joined-servers.ts'

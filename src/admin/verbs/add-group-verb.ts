@@ -1,5 +1,5 @@
-import { catalogueStatus } from '../catalogue/catalogue-reader.ts'
-import { OPERATION_OPTIONS, planOutput, startOperation } from '../operations/operation-start.ts'
+import { catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
+import { OPERATION_OPTIONS, planOutput, startOperation } from '../topology/operations/operation-start.ts'
 import { optionalInteger, partsOf, text } from '../option.ts'
 import { type Verb, verb } from '../verb.ts'
 

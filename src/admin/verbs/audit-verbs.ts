@@ -2,8 +2,8 @@ import { LossAudit, type NumberRange, type SequenceReport } from '../../client/i
 import type { Cluster } from '../cluster/cluster.ts'
 import { mustExist } from '../groups/group-progress.ts'
 import { required, text } from '../option.ts'
-import { holdsAmong, isReached, LEFT_OUT, warnOfHolds } from '../queues/held-queues.ts'
-import { type QueueReader, readersOf } from '../queues/queue-reader.ts'
+import { holdsAmong, isReached, LEFT_OUT, warnOfHolds } from '../groups/held-queues.ts'
+import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
 /** Messages per request. */

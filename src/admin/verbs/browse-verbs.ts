@@ -7,7 +7,7 @@ import { type ScanOrder, TopicScan } from '../messages/topic-scan.ts'
 import { flag, type InputOf, integer, oneOf, optionalInteger, required, text } from '../option.ts'
 import { CsvWriter } from '../output/csv.ts'
 import { counted } from '../output/rows.ts'
-import { SilentBrokers } from '../queues/queue-reader.ts'
+import { SilentBrokers } from '../groups/queue-reader.ts'
 import { done, JsonOnly, type Row, type Verb, Verbatim, type VerbContext, verb } from '../verb.ts'
 
 /** A page ends after so many messages, or after this time, also if few of them match. */

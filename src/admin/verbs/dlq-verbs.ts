@@ -20,14 +20,14 @@ import {
   type LetterChoice,
   lettersOf,
   redrive,
-} from '../resend/redrive.ts'
+} from '../messages/resend/redrive.ts'
 import {
   originTopicOf,
   RedrivenCopies,
   type RedriveTarget,
   redriveTargets,
   targetTopicOf,
-} from '../resend/redriven-copies.ts'
+} from '../messages/resend/redriven-copies.ts'
 import { type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000_000 }

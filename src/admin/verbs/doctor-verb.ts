@@ -9,7 +9,7 @@ import { adviceForSilent, checkAddress, IF_SLOW, reportNoBroker } from '../docto
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkCatalogue } from '../doctor/catalogue-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
-import { checkKafkaTransactions } from '../doctor/kafka-checks.ts'
+import { checkKafkaTransactions } from '../../modules/kafka/admin/kafka-checks.ts'
 import {
   checkMasters,
   checkNames,
@@ -18,18 +18,18 @@ import {
   reportSameName,
 } from '../doctor/name-checks.ts'
 import { checkPortCoverage, checkPorts, type InformedBroker, isSteady } from '../doctor/port-checks.ts'
-import { checkQueues } from '../doctor/queue-checks.ts'
+import { checkQueues } from '../../modules/amqp/admin/queue-checks.ts'
 import { checkRefusedTopics } from '../doctor/refused-topics.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRetention } from '../doctor/retention-checks.ts'
 import { checkRoundTrips } from '../doctor/round-trip.ts'
-import { checkSessions } from '../doctor/session-checks.ts'
-import { checkStaticTopics } from '../doctor/static-checks.ts'
+import { checkSessions } from '../../modules/mqtt/admin/session-checks.ts'
+import { checkStaticTopics } from '../../modules/rocketmq/admin/static-checks.ts'
 import { checkTiers } from '../doctor/tier-checks.ts'
 import { checkUsers } from '../doctor/user-checks.ts'
 import { flag, text } from '../option.ts'
-import { reportOf } from '../replication/replication-report.ts'
+import { reportOf } from '../topology/replication/replication-report.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const FAILURES_SHOWN_MAX = 30

@@ -1,5 +1,5 @@
 import { deletion } from '../deletion.ts'
-import { OPERATION_OPTIONS, startOperation } from '../operations/operation-start.ts'
+import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
 import { flag, optionalInteger, required } from '../option.ts'
 import { type Verb, verb } from '../verb.ts'
 

@@ -19,7 +19,7 @@ import {
 import { flag, required, text } from '../option.ts'
 import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-rows.ts'
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'
-import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../queues/held-queues.ts'
+import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../groups/held-queues.ts'
 import { topicMustExist } from '../topics/missing-topic.ts'
 import { type Output, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'

@@ -7,7 +7,7 @@ import { statusAt } from '../cluster/refused-brokers.ts'
 import { deletion } from '../deletion.ts'
 import { required, requiredInteger, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
-import { removeMember } from '../replication/raft-changes.ts'
+import { removeMember } from '../topology/replication/raft-changes.ts'
 import { done, NothingDeletedError, type Verb, verb } from '../verb.ts'
 import { recover } from './recover-verb.ts'
 

@@ -10,8 +10,8 @@ import { askAll } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
 import { integer, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
-import { CONSUMERS_WAIT, loadingText } from '../queues/held-queues.ts'
-import { kafkaTransactionsAt } from '../queues/kafka-transactions.ts'
+import { CONSUMERS_WAIT, loadingText } from '../groups/held-queues.ts'
+import { kafkaTransactionsAt } from '../groups/kafka-transactions.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 type Asking = Pick<VerbContext, 'cluster' | 'warn'>

@@ -5,8 +5,8 @@ import { awaitChange } from '../cluster/awaited-change.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import { flag, required, text } from '../option.ts'
 import { localText } from '../output/rows.ts'
-import { planRecovery, type RecoveryPlan, storeText } from '../replication/recovery-plan.ts'
-import { findSurvivors } from '../replication/survivors.ts'
+import { planRecovery, type RecoveryPlan, storeText } from '../topology/replication/recovery-plan.ts'
+import { findSurvivors } from '../topology/replication/survivors.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const COLUMNS = ['member', 'address', 'raftGroup', 'term', 'entry', 'logEnd', 'isChosen']

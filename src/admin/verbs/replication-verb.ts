@@ -9,16 +9,16 @@ import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { fencedMembers, unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { rivalFindings, runningMembers } from '../replication/raft-findings.ts'
-import type { RaftGroup } from '../replication/raft-groups.ts'
+import { rivalFindings, runningMembers } from '../topology/replication/raft-findings.ts'
+import type { RaftGroup } from '../topology/replication/raft-groups.ts'
 import {
   type GroupMember,
   isRefusedMaster,
   missingCopies,
   type ReplicationGroup,
   replicationGroups,
-} from '../replication/replication-groups.ts'
-import { REFUSES } from '../replication/replication-report.ts'
+} from '../topology/replication/replication-groups.ts'
+import { REFUSES } from '../topology/replication/replication-report.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 

@@ -2,8 +2,8 @@ import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { clientCount, mustExist } from '../groups/group-progress.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
-import { backlogsOf, rescue } from '../resend/backlog-rescue.ts'
-import { checkTarget } from '../resend/rescue-target.ts'
+import { backlogsOf, rescue } from '../messages/resend/backlog-rescue.ts'
+import { checkTarget } from '../messages/resend/rescue-target.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
 const RATE = { min: 1, max: 1_000_000 }

@@ -10,7 +10,7 @@ import { type Cluster, isSilence } from '../cluster/cluster.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { flag, required } from '../option.ts'
-import { transferLeader } from '../replication/raft-changes.ts'
+import { transferLeader } from '../topology/replication/raft-changes.ts'
 import { done, type Output, pause, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const POLL_MS = 200

@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import { MACHINE_RUNS } from '../../protocol/catalogue/machines.ts'
 import { deletion } from '../deletion.ts'
-import { OPERATION_OPTIONS, startOperation } from '../operations/operation-start.ts'
+import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
 import { flag, integer, optionalInteger, required } from '../option.ts'
 import { pause, type Verb, verb } from '../verb.ts'
 import { addGroup } from './add-group-verb.ts'

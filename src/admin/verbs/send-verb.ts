@@ -8,11 +8,11 @@ import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
 import type { Dialects } from '../dialects/dialects.ts'
 import { bytesOfHex } from '../dialects/message-content.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
-import { isDelayed } from '../message-file/batch-sender.ts'
-import { Destination } from '../message-file/destination.ts'
-import { DELAY_LEVELS, propertyPairs } from '../message-file/message-fields.ts'
-import { formatOfPath, messageFormats } from '../message-file/message-formats.ts'
-import { checkFile, sendFile } from '../message-file/send-file.ts'
+import { isDelayed } from '../messages/files/batch-sender.ts'
+import { Destination } from '../messages/files/destination.ts'
+import { DELAY_LEVELS, propertyPairs } from '../formats/message-fields.ts'
+import { formatOfPath, messageFormats } from '../messages/files/message-formats.ts'
+import { checkFile, sendFile } from '../messages/files/send-file.ts'
 import {
   flag,
   type InputOf,

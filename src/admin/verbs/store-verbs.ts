@@ -4,7 +4,7 @@ import { hasKey } from '../dialects/message-content.ts'
 import { lineOf, messageRow } from '../messages/message-text.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted, localText, timeCells } from '../output/rows.ts'
-import { committedOnly, deliveredIn, restore } from '../resend/restore.ts'
+import { committedOnly, deliveredIn, restore } from '../messages/resend/restore.ts'
 import type { RebuildReport, StoreLocation, StoreReport } from '../store-tool.ts'
 import { done, type Row, table, type Verb, verb } from '../verb.ts'
 

@@ -1,4 +1,4 @@
-import { groupStates, type MemberState, machineStates, memberTitle } from '../catalogue/topology.ts'
+import { groupStates, type MemberState, machineStates, memberTitle } from '../topology/catalogue/topology.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { Survey } from '../reports/survey.ts'
 import { type ClusterTopology, topologiesOf } from '../reports/topologies.ts'

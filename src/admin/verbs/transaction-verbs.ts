@@ -14,7 +14,7 @@ import { byPlace } from '../messages/message-lookup.ts'
 import { listedRows } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, required, text } from '../option.ts'
-import { readersIfThere } from '../queues/queue-reader.ts'
+import { readersIfThere } from '../groups/queue-reader.ts'
 import { done, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const PARKED = SystemTopic.TRANS_CHECK_MAX_TIME

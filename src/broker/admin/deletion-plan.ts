@@ -1,8 +1,8 @@
 import { isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
 import { possibleOwnersOf, type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
-import type { AbandonedParts } from '../leftovers/abandoned-topics.ts'
-import { DeletionMarks } from '../metadata/deletion-marks.ts'
-import type { RetryOwners } from '../retry/retry-owners.ts'
+import type { AbandonedParts } from './leftovers/abandoned-topics.ts'
+import { DeletionMarks } from '../tables/metadata/deletion-marks.ts'
+import type { RetryOwners } from '../topics/retries/retry-owners.ts'
 
 export interface PlanParts extends AbandonedParts {
   readonly retryOwners: RetryOwners

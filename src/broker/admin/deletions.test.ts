@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { OwnersModel } from '../test-kit/owners-model.ts'
+import { OwnersModel } from '../../modules/rocketmq/test-kit/owners-model.ts'
 
 const SEEDS = Number(process.env.OWNER_SEEDS ?? 8)
 

@@ -4,9 +4,9 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { Broker } from '../broker.ts'
-import { DeletionMarks } from '../metadata/deletion-marks.ts'
-import { isHiddenCopy } from '../retry/copy-filter.ts'
-import type { ReadPermit } from '../view/read-permit.ts'
+import { DeletionMarks } from '../tables/metadata/deletion-marks.ts'
+import { isHiddenCopy } from '../topics/retries/copy-filter.ts'
+import type { ReadPermit } from '../topics/view/read-permit.ts'
 
 /** Maximum size of the records that a search reads. */
 const READ_BYTES_MAX = 64 * 1024 * 1024

@@ -7,7 +7,7 @@ import { usedRatioOf } from '../../store/retention/retention-plan.ts'
 import { usesSegments } from '../../store/segments/segment-files.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import type { Broker } from '../broker.ts'
-import type { RatedCounter } from '../stats/broker-counters.ts'
+import type { RatedCounter } from '../topics/stats/broker-counters.ts'
 
 /**
  * RocketMQ's statistics of its thread pools. TernMQ does not queue requests for threads, so the

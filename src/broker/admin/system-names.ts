@@ -1,8 +1,8 @@
 import type { Logger } from '../../base/host.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
-import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
+import type { BrokerFeature } from '../tables/lifecycle/broker-feature.ts'
+import type { SubscriptionGroupTable } from '../tables/metadata/subscription-group-table.ts'
+import type { TopicTable } from '../tables/metadata/topic-table.ts'
 
 interface Parts {
   readonly log: Logger

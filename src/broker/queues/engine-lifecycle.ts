@@ -3,7 +3,7 @@ import { forEachInSteps, StepJobs, StepRunner, type Steps } from '../../base/ste
 import { QUEUES_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { SEGMENTS } from '../../store/segments/segment-files.ts'
-import type { BrokerFeature, Takeover } from '../lifecycle/broker-feature.ts'
+import type { BrokerFeature, Takeover } from '../tables/lifecycle/broker-feature.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { Bases } from './journal/entry-head.ts'
 import { JournalReplay } from './journal/journal-replay.ts'

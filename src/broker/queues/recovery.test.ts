@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { checkTopic, QUEUES_TOPIC, SystemTopic } from '../../protocol/model/names.ts'
-import { RESTORED_FILE } from '../replication/log-takeover.ts'
+import { RESTORED_FILE } from '../topics/replication/log-takeover.ts'
 import { messageWith, QueuesFixture, type TestReceiver } from '../test-kit/test-queues.ts'
 import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID } from './journal/queue-topic.ts'
 

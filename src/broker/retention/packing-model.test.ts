@@ -10,7 +10,7 @@ import { decodeMessages, hostBytes } from '../../protocol/message/message-codec.
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Outcome } from '../../store/test-kit/test-crash.ts'
-import { IncomingMessage } from '../message/incoming-message.ts'
+import { IncomingMessage } from '../topics/message/incoming-message.ts'
 import { testSettings } from '../test-kit/broker-fixture.ts'
 import { deleteRecords, TestReclaim } from '../test-kit/test-reclaim.ts'
 

@@ -1,6 +1,6 @@
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
+import type { TopicTable } from '../tables/metadata/topic-table.ts'
 import type { CarriedRecords } from './carried-records.ts'
 
 interface Parts {

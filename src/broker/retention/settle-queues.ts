@@ -4,7 +4,7 @@ import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import type { ExpiredEnd } from '../../store/copy/expired-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
+import type { TopicTable } from '../tables/metadata/topic-table.ts'
 import type { CarriedRecords } from './carried-records.ts'
 
 interface Parts {

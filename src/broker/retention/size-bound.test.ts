@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
 import { TRACE_QUEUE, tracedIn } from '../../store/damage/record-traces.ts'
 import { FileSorter } from '../../store/retention/file-sorter.ts'
-import { SegmentOutput } from '../compaction/segment-output.ts'
+import { SegmentOutput } from './compaction/segment-output.ts'
 import { testHost } from '../test-kit/broker-fixture.ts'
 import { cleanLog, deleteRecords, sortEarly, TestReclaim, withDeadEntries } from '../test-kit/test-reclaim.ts'
 

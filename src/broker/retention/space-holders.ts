@@ -10,7 +10,7 @@ import {
 } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { HolderSurvey } from '../../store/retention/retention.ts'
-import type { BrokerFeature, SpaceHolder } from '../lifecycle/broker-feature.ts'
+import type { BrokerFeature, SpaceHolder } from '../tables/lifecycle/broker-feature.ts'
 import { localBytesOf, type StoreSize, type TopicSizes } from './topic-sizes.ts'
 
 const NAMED_PER_KIND = 2

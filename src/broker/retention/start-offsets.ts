@@ -1,7 +1,7 @@
 import { readInteger } from '../../protocol/json/json-fields.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import { KeyedTable } from '../metadata/keyed-table.ts'
-import { jsonEntries } from '../metadata/table-codec.ts'
+import { KeyedTable } from '../tables/metadata/keyed-table.ts'
+import { jsonEntries } from '../tables/metadata/table-codec.ts'
 
 /** The offsets before which records count as deleted, although the store may still have them. */
 export class StartOffsets {

@@ -1,9 +1,9 @@
 import type { Logger } from '../../base/host.ts'
 import type { Feature } from '../../base/release.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
-import type { QueueViews } from '../view/queue-views.ts'
+import type { BrokerFeature } from '../tables/lifecycle/broker-feature.ts'
+import type { TopicTable } from '../tables/metadata/topic-table.ts'
+import type { QueueViews } from '../topics/view/queue-views.ts'
 import type { TimeSwitches, TopicPolicies } from './topic-policies.ts'
 
 const TIME_TYPE_RANGES: Feature = { name: 'time-type-ranges', level: 4 }

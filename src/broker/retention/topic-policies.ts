@@ -3,8 +3,8 @@ import { readInteger, readText } from '../../protocol/json/json-fields.ts'
 import { LOCAL_MARK } from '../../protocol/model/remote-storage.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
 import type { LocalLimit } from '../../store/retention/keeper.ts'
-import { KeyedTable } from '../metadata/keyed-table.ts'
-import { jsonEntries } from '../metadata/table-codec.ts'
+import { KeyedTable } from '../tables/metadata/keyed-table.ts'
+import { jsonEntries } from '../tables/metadata/table-codec.ts'
 import { isByRecordTime } from './record-time-setting.ts'
 import {
   ADOPTABLE,

@@ -8,7 +8,7 @@ import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import { CQ_ENTRY_BYTES } from '../../store/consume-queue/queue-entry.ts'
 import { RetentionAdoption } from '../admin/retention-adoption.ts'
-import { TopicAdmin } from '../admin/topic-admin.ts'
+import { TopicAdmin } from '../../modules/rocketmq/model/admin/topic-admin.ts'
 import { asOlderSettings } from '../test-kit/older-settings.ts'
 import { putMany, queueOf, restart, TestRetention } from '../test-kit/test-retention.ts'
 

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { javaInteger } from '../../protocol/bytes/java-integer.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { checkNumbers } from '../message/number-properties.ts'
+import { checkNumbers } from '../topics/message/number-properties.ts'
 
 /**
  * Parts of the property names that need a check: DELAY, TIMER_DEL… and INNER_NUM. Most batches contain none of them,

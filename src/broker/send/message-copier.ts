@@ -9,8 +9,8 @@ import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { SPARE_IN_DEAD_LETTER } from '../message/added-properties.ts'
-import { propertiesRoomOf, StoredProperties } from '../message/stored-properties.ts'
+import { SPARE_IN_DEAD_LETTER } from '../topics/message/added-properties.ts'
+import { propertiesRoomOf, StoredProperties } from '../topics/message/stored-properties.ts'
 
 /** Differences between a copy and its record. */
 export interface CopyChanges {

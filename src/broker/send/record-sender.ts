@@ -15,8 +15,8 @@ import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { StagedRecords } from '../../store/append/staged-records.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { Topic } from '../metadata/topic-table.ts'
-import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { Topic } from '../tables/metadata/topic-table.ts'
+import type { BrokerStats } from '../topics/stats/broker-stats.ts'
 import { type MessageSender, tagHashOf } from './message-sender.ts'
 
 /** What two IPv6 addresses add to a record. */

@@ -5,7 +5,7 @@ import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { RecordBlock } from '../../store/read/read-request.ts'
 import type { Broker } from '../broker.ts'
-import type { OffsetRange, QueueSource } from '../view/queue-source.ts'
+import type { OffsetRange, QueueSource } from '../topics/view/queue-source.ts'
 
 const DELAY_MS = 5
 const BLOCK_COUNT = 4

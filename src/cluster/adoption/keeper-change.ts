@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import { NOWHERE } from '../../protocol/catalogue/entry.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'

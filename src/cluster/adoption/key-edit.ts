@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
-import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
-import type { Draft, Section } from '../../broker/catalogue/section.ts'
+import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
+import type { Draft, Section } from '../../broker/tables/catalogue/section.ts'
 import type { Resolution } from '../../protocol/catalogue/adoption.ts'
 import { DISPUTES, disputedBy } from '../../protocol/catalogue/disputes.ts'
 import { type EntryLog, valueIn } from '../../protocol/catalogue/entry-log.ts'

@@ -1,8 +1,8 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { Scope } from '../../base/scope.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { Keeper } from '../../broker/catalogue/keeper.ts'
-import { SharedDraft } from '../../broker/catalogue/shared-draft.ts'
+import { Keeper } from '../../broker/tables/catalogue/keeper.ts'
+import { SharedDraft } from '../../broker/tables/catalogue/shared-draft.ts'
 import {
   COMMIT,
   HEAD,

@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
-import type { GroupBridge } from '../../broker/bridge/groups/group-bridge.ts'
+import type { GroupBridge } from '../../modules/bridge/model/groups/group-bridge.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Topic } from '../../broker/metadata/topic-table.ts'
+import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
 import { handlerOf } from '../../protocol/catalogue/calls.ts'
 import {
   ADD_READERS,

@@ -2,7 +2,7 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import {
   ADD_READERS,
@@ -16,7 +16,7 @@ import { DEFAULT_HOST, groupOfHost } from '../../protocol/catalogue/hosts.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 import { nameKeeper } from '../adoption/keeper-change.ts'
-import { DEFAULT_HOST_DISPUTE } from '../bridge/catalogue-directory.ts'
+import { DEFAULT_HOST_DISPUTE } from '../../modules/bridge/cluster/catalogue-directory.ts'
 import type { Participant } from '../catalogue/participant.ts'
 import { counted } from './sentences.ts'
 

@@ -1,4 +1,4 @@
-import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
+import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
 import { takesQueues } from '../topics/placement.ts'

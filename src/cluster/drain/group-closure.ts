@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Closure, Topic } from '../../broker/metadata/topic-table.ts'
+import type { Closure, Topic } from '../../broker/tables/metadata/topic-table.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'

@@ -1,5 +1,5 @@
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
-import { bridgeGroups, copyHandlers } from '../bridge/bridge-groups.ts'
+import { bridgeGroups, copyHandlers } from '../../modules/bridge/cluster/bridge-groups.ts'
 import type { Participant } from '../catalogue/participant.ts'
 import type { OperationType } from '../operations/operation-type.ts'
 import { DrainGroup } from './drain-group.ts'

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { GroupBridge } from '../../broker/bridge/groups/group-bridge.ts'
-import { idOf } from '../../broker/metadata/topic-ids.ts'
+import { GroupBridge } from '../../modules/bridge/model/groups/group-bridge.ts'
+import { idOf } from '../../broker/tables/metadata/topic-ids.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
-import { TestPops } from '../../broker/test-kit/test-pops.ts'
+import { TestPops } from '../../modules/rocketmq/test-kit/test-pops.ts'
 import { LITE_TOPIC_PROPERTY } from '../../protocol/model/lite-names.ts'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
-import { CatalogueDirectory } from '../bridge/catalogue-directory.ts'
+import { CatalogueDirectory } from '../../modules/bridge/cluster/catalogue-directory.ts'
 import { Remains } from './remains.ts'
 
 describe('Remains', () => {

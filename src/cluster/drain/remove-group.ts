@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import { DISPUTES } from '../../protocol/catalogue/disputes.ts'
 import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'

@@ -1,4 +1,4 @@
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import { SUBSTITUTES, type Substitute } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type Share, shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'

@@ -1,8 +1,8 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { ROCKETMQ } from '../../base/release.ts'
-import type { GroupQueue, ReadRange } from '../../broker/offsets/slave-reads.ts'
-import type { Replication } from '../../broker/replication/replication.ts'
+import type { GroupQueue, ReadRange } from '../../broker/topics/offsets/slave-reads.ts'
+import type { Replication } from '../../broker/topics/replication/replication.ts'
 import {
   NO_MASTER,
   NO_REPLICA,

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import type { GroupQueue, ReadRange } from '../../broker/offsets/slave-reads.ts'
+import type { GroupQueue, ReadRange } from '../../broker/topics/offsets/slave-reads.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'

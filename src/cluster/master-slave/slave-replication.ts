@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
-import type { Replication } from '../../broker/replication/replication.ts'
+import type { Replication } from '../../broker/topics/replication/replication.ts'
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import {
   decodeReplicationStatus,

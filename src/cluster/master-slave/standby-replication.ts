@@ -1,6 +1,6 @@
 import type { Timer } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
-import type { Replication } from '../../broker/replication/replication.ts'
+import type { Replication } from '../../broker/topics/replication/replication.ts'
 import { NO_REPLICA, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'

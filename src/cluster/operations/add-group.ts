@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { BROKER_NAME_RULE } from '../../broker/broker-name.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import { seatIn } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../protocol/catalogue/machines.ts'

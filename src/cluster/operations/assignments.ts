@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import type { GroupReport } from '../../protocol/catalogue/group-report.ts'
 import { type Assignment, MACHINES, type Machine } from '../../protocol/catalogue/machines.ts'
 import { type Safeguards, weakerSafeguards } from '../../protocol/catalogue/safeguards.ts'

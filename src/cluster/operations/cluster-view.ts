@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { isLoopback } from '../../base/written/address.ts'
-import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
+import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
 import { type GroupReport, seatIn } from '../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { type GroupTraits, MACHINES } from '../../protocol/catalogue/machines.ts'

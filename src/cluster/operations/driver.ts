@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
-import type { Catalogue } from '../../broker/catalogue/catalogue.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import {
   hasEnded,
   OPERATIONS,

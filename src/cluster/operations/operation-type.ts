@@ -1,4 +1,4 @@
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import type { Operation, Progress } from '../../protocol/catalogue/operations.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 

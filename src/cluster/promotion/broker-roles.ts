@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import type { ChangeProgress, RoleChanges } from '../../broker/replication/role-changes.ts'
+import type { ChangeProgress, RoleChanges } from '../../broker/topics/replication/role-changes.ts'
 import { isProof, proofOf } from '../../replication/stream/handshake.ts'
 import type { Successor } from '../master-slave/competitor.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'

@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import type { ChangeProgress } from '../../broker/replication/role-changes.ts'
+import type { ChangeProgress } from '../../broker/topics/replication/role-changes.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import { commitOf } from '../../broker/offsets/own-commits.ts'
+import { commitOf } from '../../broker/topics/offsets/own-commits.ts'
 import { decodeConsumerOffsets, decodeLocalReads } from '../../protocol/body/consumer-offsets-body.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'

@@ -2,7 +2,7 @@ import { messageOf } from '../../base/errors.ts'
 import { inTime } from '../../base/in-time.ts'
 import { pushAll } from '../../base/lists.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { Placements } from '../placements.ts'
 

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/errors.ts'
 import type { ChangedGroups, GroupEdit } from '../../broker/admin/shared-definitions.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import {
   CONSUMER_GROUPS,
   type ConsumerGroupEntry,

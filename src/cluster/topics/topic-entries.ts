@@ -1,7 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import type { NextTopic } from '../../broker/admin/shared-definitions.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
-import { idFrom } from '../../broker/metadata/topic-ids.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
+import { idFrom } from '../../broker/tables/metadata/topic-ids.ts'
 import { hasQueue, queueCountOf } from '../../protocol/catalogue/partition-map.ts'
 import { fixedIn, PINS } from '../../protocol/catalogue/pins.ts'
 import {

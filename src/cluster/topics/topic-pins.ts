@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import { PINS, type Pin, pinOf } from '../../protocol/catalogue/pins.ts'

@@ -1,6 +1,6 @@
 import type { Broker } from '../../broker/broker.ts'
-import type { Section } from '../../broker/catalogue/section.ts'
-import { idOf } from '../../broker/metadata/topic-ids.ts'
+import type { Section } from '../../broker/tables/catalogue/section.ts'
+import { idOf } from '../../broker/tables/metadata/topic-ids.ts'
 import {
   DELETED_SHARES,
   shareKey,

@@ -1,7 +1,7 @@
 import { USERS_PER_COMMIT, type UserDirectory } from '../../auth/user-directory.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Scope } from '../../base/scope.ts'
-import type { Draft } from '../../broker/catalogue/section.ts'
+import type { Draft } from '../../broker/tables/catalogue/section.ts'
 import { USERS } from '../../protocol/catalogue/access-kinds.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import type { Participant } from '../catalogue/participant.ts'

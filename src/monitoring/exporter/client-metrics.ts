@@ -1,5 +1,5 @@
 import { distinct, gauge, type Metric, type Samples } from '../../base/metric.ts'
-import { groupExists } from '../../broker/offsets/unread.ts'
+import { groupExists } from '../../broker/topics/offsets/unread.ts'
 import type { ConsumeStatus } from '../../protocol/body/consumer-running-info.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { ConsumerStatuses } from './consumer-statuses.ts'

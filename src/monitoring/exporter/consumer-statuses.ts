@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Client } from '../../broker/clients/consumer-group.ts'
+import type { Client } from '../../broker/topics/clients/consumer-group.ts'
 import {
   type ConsumerRunningInfo,
   type ConsumeStatus,

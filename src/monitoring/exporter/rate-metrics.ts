@@ -1,6 +1,6 @@
 import { distinct, gauge, type Metric, one, type Samples } from '../../base/metric.ts'
-import type { Traffic, TrafficUnit } from '../../broker/counts/traffic.ts'
-import type { GroupTopicState } from '../../broker/offsets/consumer-offsets.ts'
+import type { Traffic, TrafficUnit } from '../../broker/tables/counts/traffic.ts'
+import type { GroupTopicState } from '../../broker/topics/offsets/consumer-offsets.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
 

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Timer } from '../../base/host.ts'
-import type { TrendSubject, Trends } from '../../broker/reports/trends.ts'
+import type { TrendSubject, Trends } from '../../broker/admin/reports/trends.ts'
 import type { Alert } from '../../protocol/body/alerts.ts'
 import type { Trend, TrendRange } from '../../protocol/body/trends.ts'
 import type { RecorderParts, TrendRecorder } from './trend-recorder.ts'

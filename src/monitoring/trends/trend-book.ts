@@ -1,5 +1,5 @@
 import { forEachInSteps } from '../../base/steps.ts'
-import type { TrendSubject } from '../../broker/reports/trends.ts'
+import type { TrendSubject } from '../../broker/admin/reports/trends.ts'
 import { RANGE_SECONDS, type Trend, type TrendRange, type TrendStep } from '../../protocol/body/trends.ts'
 import { endOf, KEPT_SECONDS, type Level, stepOf, thinned } from './resolution.ts'
 import { ORIGIN, type Point, Series, UNKNOWN_BYTES } from './series.ts'

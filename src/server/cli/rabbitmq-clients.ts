@@ -6,7 +6,7 @@ import { MqError } from '../../base/errors.ts'
 import type { ClientTls, Host } from '../../base/host.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { type ConnectOptions, clientTlsOf } from '../../client/connect.ts'
-import { QueueMover } from '../../gateways/amqp/migration/queue-mover.ts'
+import { QueueMover } from '../../modules/amqp/amqp091/migration/queue-mover.ts'
 
 const CONNECT_MS_MAX = 10_000
 const SILENCE_MS_MAX = 120_000

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { committedOnly } from '../../admin/resend/restore.ts'
+import { committedOnly } from '../../admin/messages/resend/restore.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { TEST_TOPIC, TestProducers } from '../../broker/test-kit/test-producers.ts'
 import { sortEarly } from '../../broker/test-kit/test-reclaim.ts'

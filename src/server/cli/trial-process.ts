@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
-import type { Settings, TrialServer } from '../../admin/capacity/trial-brokers.ts'
+import type { Settings, TrialServer } from '../../admin/reports/capacity/trial-brokers.ts'
 import { MqError } from '../../base/errors.ts'
 import type { TrialFolder } from '../../base/host/real/trial-folder.ts'
 import { isSettingVariable } from '../config/client-variables.ts'

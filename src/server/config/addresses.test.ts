@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Host } from '../../base/host.ts'
 import { endpointText, isLoopback } from '../../base/written/address.ts'
-import { kafka } from '../../gateways/kafka/protocol.ts'
+import { kafka } from '../../modules/kafka/gateway/protocol.ts'
 import {
   advertisedHost,
   advertisedOf,

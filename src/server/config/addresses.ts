@@ -10,7 +10,7 @@ import {
   hasMainPort,
   listenerValues,
   type Protocol,
-} from '../../gateways/contract/protocol.ts'
+} from '../../modules/contract/protocol.ts'
 import { protocols } from '../protocols.ts'
 import { type Config, type SettingName, settingOf } from './settings.ts'
 

@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
-import { featureOfQuotas } from '../../broker/quotas/quota-rules.ts'
+import { featureOfQuotas } from '../../broker/tables/quotas/quota-rules.ts'
 import type { Advertised } from '../../cluster/process-parts.ts'
 import { KEEPING_LEVEL } from '../../protocol/model/group-features.ts'
 import { LOG_FOLDER } from '../../store/files/store-layout.ts'

@@ -11,7 +11,7 @@ import {
   withSlashes,
 } from '../../base/written/odd-text.ts'
 import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
-import type { SettingTable } from '../../gateways/contract/protocol.ts'
+import type { SettingTable } from '../../modules/contract/protocol.ts'
 import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { clientVariables } from './client-variables.ts'
 import { meantSetting, presentNameOf, refuseForeign, refuseMisspelt } from './foreign-settings.ts'

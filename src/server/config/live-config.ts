@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/host.ts'
 import type { Role } from '../../cluster/cluster-config.ts'
-import type { Protocol, SettingTable } from '../../gateways/contract/protocol.ts'
+import type { Protocol, SettingTable } from '../../modules/contract/protocol.ts'
 import { type DataVersion, nextDataVersion } from '../../protocol/model/data-version.ts'
 import {
   maybeSecret,

@@ -1,6 +1,6 @@
 import type { Host, Logger } from '../../base/host.ts'
 import { ODD_PATH_USED } from '../../base/written/odd-text.ts'
-import type { Protocol } from '../../gateways/contract/protocol.ts'
+import type { Protocol } from '../../modules/contract/protocol.ts'
 import { checkMetricsTarget } from '../../monitoring/metrics-settings.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
 import { protocols as builtIn } from '../protocols.ts'

@@ -6,7 +6,7 @@ import {
   type ListenerSpec,
   listenerValues,
   type Protocol,
-} from '../../gateways/contract/protocol.ts'
+} from '../../modules/contract/protocol.ts'
 import { protocols } from '../protocols.ts'
 import { isChosen } from './protocol-choice.ts'
 import type { Config } from './settings.ts'

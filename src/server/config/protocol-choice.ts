@@ -1,5 +1,5 @@
 import { type Setting, text } from '../../base/setting.ts'
-import type { Protocol } from '../../gateways/contract/protocol.ts'
+import type { Protocol } from '../../modules/contract/protocol.ts'
 
 export const ALL_PROTOCOLS = 'all'
 

@@ -1,4 +1,4 @@
-import type { YamlValue } from '../../admin/yaml/yaml-value.ts'
+import type { YamlValue } from '../../admin/formats/yaml/yaml-value.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { readWrittenFile } from '../../base/host/real/written-file.ts'
 import { hasLoneBackslash } from '../../base/written/odd-text.ts'
@@ -110,7 +110,7 @@ function exported({ key, value }: { key: string; value: string }): { key: string
 }
 
 async function parseYaml(file: WrittenFile): Promise<SettingsFile> {
-  const { readYaml } = await import('../../admin/yaml/yaml-value.ts')
+  const { readYaml } = await import('../../admin/formats/yaml/yaml-value.ts')
   const texts: Record<string, string> = {}
   const empty: string[] = []
   const places: Record<string, string> = {}

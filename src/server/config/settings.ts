@@ -14,14 +14,14 @@ import {
 } from '../../base/setting.ts'
 import { HOST } from '../../base/written/address.ts'
 import { BROKER_NAME_RULE } from '../../broker/broker-name.ts'
-import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
-import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
+import { parseColdLimits } from '../../broker/tables/quotas/cold-limits.ts'
+import { parseQuotaRules } from '../../broker/tables/quotas/quota-rules.ts'
 import {
   bindSettingOf,
   hasMainPort,
   type Protocol,
   type SettingTable,
-} from '../../gateways/contract/protocol.ts'
+} from '../../modules/contract/protocol.ts'
 import { metricsSettings } from '../../monitoring/metrics-settings.ts'
 import { trendSettings } from '../../monitoring/trends/trend-settings.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'

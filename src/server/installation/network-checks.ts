@@ -1,5 +1,5 @@
 import { ownAddressOf } from '../../cluster/raft/member-mesh.ts'
-import { listenerValues, type NamedPort, namedPorts } from '../../gateways/contract/protocol.ts'
+import { listenerValues, type NamedPort, namedPorts } from '../../modules/contract/protocol.ts'
 import { openPortsOf, outerSettingOf, unguardedSettingOf } from '../config/addresses.ts'
 import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
-import type { Edit } from '../../broker/catalogue/section.ts'
+import type { Edit } from '../../broker/tables/catalogue/section.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'
 import { MACHINES } from '../../protocol/catalogue/machines.ts'
 import type { MachineState, Member } from './machine-state.ts'

@@ -1,4 +1,4 @@
-import type { Edit } from '../../broker/catalogue/section.ts'
+import type { Edit } from '../../broker/tables/catalogue/section.ts'
 import { Watcher } from '../../cluster/catalogue/watcher.ts'
 import { CLUSTER } from '../../protocol/catalogue/cluster.ts'
 import type { EntryLog } from '../../protocol/catalogue/entry-log.ts'

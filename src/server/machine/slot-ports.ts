@@ -5,7 +5,7 @@ import {
   listenerValues,
   type NamedPort,
   namedPorts,
-} from '../../gateways/contract/protocol.ts'
+} from '../../modules/contract/protocol.ts'
 import { PORT_DISTANCE } from '../../protocol/catalogue/machines.ts'
 import { otherListeners, otherUseOf } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'

@@ -1,7 +1,7 @@
 import type { Host } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
-import { AUDIT_FOLDER, AuditLog } from '../../broker/audit/audit-log.ts'
-import { LeaderHistory } from '../../broker/audit/leader-history.ts'
+import { AUDIT_FOLDER, AuditLog } from '../../broker/tables/audit/audit-log.ts'
+import { LeaderHistory } from '../../broker/tables/audit/leader-history.ts'
 import { NAMESRV_AUDIT_FOLDER } from '../config/server-files.ts'
 import type { Config } from '../config/settings.ts'
 

@@ -1,4 +1,4 @@
-import type { NamedPort } from '../../gateways/contract/protocol.ts'
+import type { NamedPort } from '../../modules/contract/protocol.ts'
 import type { Config } from '../config/settings.ts'
 
 /** What a broker sends to its supervisor. `failure` is the reason why it cannot start. */

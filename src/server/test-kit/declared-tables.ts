@@ -1,6 +1,6 @@
 import { StoreFile } from '../../base/store-file.ts'
-import type { StoredTable } from '../../broker/metadata/metadata.ts'
-import { TABLE_PROTECTION } from '../../broker/metadata/table-files.ts'
+import type { StoredTable } from '../../broker/tables/metadata/metadata.ts'
+import { TABLE_PROTECTION } from '../../broker/tables/metadata/table-files.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { protocols } from '../protocols.ts'
 

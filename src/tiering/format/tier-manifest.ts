@@ -1,6 +1,6 @@
 // The content of a bucket (docs/internals/tiering.md#format).
 import type { LogMark, SavedLog } from '../../backup/manifest.ts'
-import type { TableCut } from '../../broker/tier/tier-state.ts'
+import type { TableCut } from '../../broker/tables/tier/tier-state.ts'
 import type { ManifestEntry, Manifest as SegmentList } from '../../store/segments/manifest.ts'
 
 /** Increases with each change that an earlier version would misread. */

@@ -1,5 +1,5 @@
 import type { Disk } from '../../base/host.ts'
-import { SEAT_FILE, type Seat } from '../../broker/tier/tier-state.ts'
+import { SEAT_FILE, type Seat } from '../../broker/tables/tier/tier-state.ts'
 
 /** The `Seat` of a store. All members can throw the disk's error. */
 export class SavedSeat {

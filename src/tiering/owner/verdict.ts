@@ -1,4 +1,4 @@
-import type { GroupClaim } from '../../broker/tier/tier-state.ts'
+import type { GroupClaim } from '../../broker/tables/tier/tier-state.ts'
 import { highestLogEndOf } from '../../store/segments/segment-files.ts'
 import type { Published } from '../format/tier-manifest.ts'
 

@@ -5,7 +5,7 @@ import { openStateFiles } from '../../backup/state-files.ts'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Disk } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
-import { CLAIM_KEY, endedAt, type GroupClaim, newClaimTable } from '../../broker/tier/tier-state.ts'
+import { CLAIM_KEY, endedAt, type GroupClaim, newClaimTable } from '../../broker/tables/tier/tier-state.ts'
 import { deletedTopicsIn } from '../../store/consume-queue/queue-inventory.ts'
 import {
   EMPTY_MANIFEST,

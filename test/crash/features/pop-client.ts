@@ -1,6 +1,6 @@
 import { ClientError, type ReceivedMessage } from '#ternmq/client/index.ts'
 import { readQueues } from '#ternmq/client/message/received-message.ts'
-import { encodeBatchAcks } from '#ternmq/protocol/body/batch-ack.ts'
+import { encodeBatchAcks } from '#ternmq/modules/rocketmq/model/bodies/batch-ack.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import {

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import kafkajs from 'kafkajs'
 import { endpointOf, endpointText } from '#ternmq/base/written/address.ts'
 import { connect } from '#ternmq/client/index.ts'
-import { timeOf } from '#ternmq/gateways/grpc/codec/times.ts'
+import { timeOf } from '#ternmq/modules/rocketmq/grpc/codec/times.ts'
 import {
   assertStatus,
   message,
   messagesIn,
   receiveRequest,
-} from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
 import { withGrpc } from '../traffic.ts'
 import { type Exchange, CLIENTS_TOPIC as topic } from './exchange.ts'
 

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { type Channel, type ChannelModel, connect, type Message } from 'amqplib'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { idOf } from '#ternmq/gateways/amqp/codec/methods.ts'
+import { idOf } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
 import { eventually, until } from '../../harness/eventually.ts'
 import { QueueLedger, type Reading } from '../../simulation/queues/queue-ledger.ts'
 import {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
-import { Code, type Status } from '#ternmq/gateways/grpc/codec/generated/definition.ts'
-import { timeOf } from '#ternmq/gateways/grpc/codec/times.ts'
-import { signedBy, TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
-import { message, messagesIn, receiveRequest } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
+import { Code, type Status } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
+import { timeOf } from '#ternmq/modules/rocketmq/grpc/codec/times.ts'
+import { signedBy, TestGrpcClient } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
+import { message, messagesIn, receiveRequest } from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
 import { closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
 
 export const grpc: Driver = {

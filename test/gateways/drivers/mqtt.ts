@@ -1,6 +1,6 @@
-import { FAILURE, REASONS } from '#ternmq/gateways/mqtt/codec/mqtt-error.ts'
-import type { TestConnect } from '#ternmq/gateways/mqtt/test-kit/client-packets.ts'
-import { TestMqttClient, type TestPacket } from '#ternmq/gateways/mqtt/test-kit/test-client.ts'
+import { FAILURE, REASONS } from '#ternmq/modules/mqtt/gateway/codec/mqtt-error.ts'
+import type { TestConnect } from '#ternmq/modules/mqtt/gateway/test-kit/client-packets.ts'
+import { TestMqttClient, type TestPacket } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
 import { CLOSED, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
 
 const DELAYED = 'delayed'

@@ -3,7 +3,7 @@ import {
   type TestFrame,
   type TestHeaders,
   TestStompClient,
-} from '#ternmq/gateways/stomp/test-kit/test-client.ts'
+} from '#ternmq/modules/amqp/stomp/test-kit/test-client.ts'
 import { CLOSED, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
 
 const DELAYED = 'delayed'

@@ -4,8 +4,8 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { connect, createServer } from 'node:http2'
 import { hostname, networkInterfaces, release } from 'node:os'
 import { dirname } from 'node:path'
-import { decode } from '../../../dist/gateways/grpc/codec/codec.js'
-import { methods } from '../../../dist/gateways/grpc/codec/generated/service.js'
+import { decode } from '../../../dist/modules/rocketmq/grpc/codec/codec.js'
+import { methods } from '../../../dist/modules/rocketmq/grpc/codec/generated/service.js'
 
 /** Longer calls are left out, to keep the files small. */
 const CALL_BYTES_MAX = 2500

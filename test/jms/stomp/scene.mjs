@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
-import { TestStompClient } from '#ternmq/gateways/stomp/test-kit/test-client.ts'
+import { TestStompClient } from '#ternmq/modules/amqp/stomp/test-kit/test-client.ts'
 
 /** A STOMP 1.2 connection that shows each frame. */
 class Client extends TestStompClient {

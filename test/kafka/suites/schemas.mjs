@@ -6,9 +6,9 @@ import { randomBytes, randomInt } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { REFUSED_CALLS } from '../../../dist/gateways/kafka/admin/refused-calls.js'
-import { WireReader } from '../../../dist/gateways/kafka/codec/wire-reader.js'
-import { WireWriter } from '../../../dist/gateways/kafka/codec/wire-writer.js'
+import { REFUSED_CALLS } from '../../../dist/modules/kafka/gateway/admin/refused-calls.js'
+import { WireReader } from '../../../dist/modules/kafka/gateway/codec/wire-reader.js'
+import { WireWriter } from '../../../dist/modules/kafka/gateway/codec/wire-writer.js'
 import { projectDir } from '../../interop/runner/places.mjs'
 import { runToEnd } from '../../interop/runner/processes.mjs'
 import { inSuite } from '../runner/build.mjs'
@@ -49,7 +49,7 @@ export const schemasSuite = {
 }
 
 async function gatewayApis() {
-  const folder = join(projectDir, 'dist/gateways/kafka')
+  const folder = join(projectDir, 'dist/modules/kafka/gateway')
   const files = readdirSync(folder, { recursive: true }).filter((file) => /(?<!\.test)\.js$/.test(file))
   const modules = await Promise.all(files.map((file) => import(pathToFileURL(join(folder, file)))))
   const apis = new Set(

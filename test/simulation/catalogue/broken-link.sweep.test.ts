@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
+import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { copying, stableOffsets } from '../kafka/copying.ts'

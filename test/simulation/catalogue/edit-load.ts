@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { messageOf } from '#ternmq/base/errors.ts'
-import type { Draft } from '#ternmq/broker/catalogue/section.ts'
+import type { Draft } from '#ternmq/broker/tables/catalogue/section.ts'
 import type { Kind } from '#ternmq/protocol/catalogue/entry.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import { brokerOf } from './joined-groups.ts'

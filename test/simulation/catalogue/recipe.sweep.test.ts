@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { it } from 'node:test'
-import { Metadata } from '#ternmq/gateways/kafka/topics/metadata.ts'
+import { Metadata } from '#ternmq/modules/kafka/gateway/topics/metadata.ts'
 import { parseJavaProperties } from '#ternmq/protocol/bytes/java-properties.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'

@@ -11,7 +11,7 @@ import {
   preface,
   SETTINGS_ACK,
   splitFrames,
-} from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
+} from '#ternmq/modules/rocketmq/grpc/test-kit/raw-frames.ts'
 import type { Notes } from '../schedule-kind.ts'
 
 const { DATA, GOAWAY, HEADERS, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE } = FrameType

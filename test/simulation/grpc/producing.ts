@@ -1,5 +1,5 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
-import type { Draft } from '#ternmq/gateways/grpc/codec/codec.ts'
+import type { Draft } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
 import {
   ClientType,
   Code,
@@ -7,9 +7,9 @@ import {
   MessageType,
   TransactionResolution,
   TransactionSource,
-} from '#ternmq/gateways/grpc/codec/generated/definition.ts'
-import type { TelemetryCommand } from '#ternmq/gateways/grpc/codec/generated/service.ts'
-import { timeOf } from '#ternmq/gateways/grpc/codec/times.ts'
+} from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
+import type { TelemetryCommand } from '#ternmq/modules/rocketmq/grpc/codec/generated/service.ts'
+import { timeOf } from '#ternmq/modules/rocketmq/grpc/codec/times.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import type { Outcome, Sent } from '../cluster/cluster-ledger.ts'
 import { draw } from '../draw.ts'

@@ -1,4 +1,4 @@
-import type { Destination } from '#ternmq/protocol/jms/destination.ts'
+import type { Destination } from '#ternmq/modules/amqp/model/jms-message/destination.ts'
 
 export const OPENWIRE_PORT = 61_616
 export const DELAY_MS_MAX = 3000

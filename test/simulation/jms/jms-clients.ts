@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
-import { IN_TRANSACTION } from '#ternmq/gateways/openwire/test-kit/test-client.ts'
+import { IN_TRANSACTION } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { draw } from '../draw.ts'
 import { LinkLost } from '../queues/link.ts'

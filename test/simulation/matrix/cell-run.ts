@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Logger } from '#ternmq/base/host.ts'
-import type { TableCut } from '#ternmq/broker/tier/tier-state.ts'
+import type { TableCut } from '#ternmq/broker/tables/tier/tier-state.ts'
 import { SlaveReplication } from '#ternmq/cluster/master-slave/slave-replication.ts'
 import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
 import { ROLE_FILE } from '#ternmq/server/config/stored-role.ts'

@@ -8,7 +8,7 @@ import type { Broker } from '#ternmq/broker/broker.ts'
 import { type Client, ClientError, connect } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 // a server loads them on demand, which would take real time
-import '#ternmq/gateways/kafka/gateway-code.ts'
+import '#ternmq/modules/kafka/gateway/gateway-code.ts'
 import '#ternmq/server/system/tier-code.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'

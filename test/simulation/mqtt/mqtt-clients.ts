@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
-import type { TestPacket } from '#ternmq/gateways/mqtt/test-kit/test-client.ts'
+import type { TestPacket } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { repeat, type Stage, stays, type Use } from '../queues/stage.ts'
 import { type Device, FOREVER_SECONDS, filterOf, RECEIVE_MAX, type Subscriber } from './devices.ts'

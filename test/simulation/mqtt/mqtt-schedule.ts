@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { MqError } from '#ternmq/base/errors.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
-import type { TestPacket } from '#ternmq/gateways/mqtt/test-kit/test-client.ts'
+import type { TestPacket } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { EngineSite, type Program } from '../queues/engine-site.ts'
 import type { Notes } from '../schedule-kind.ts'

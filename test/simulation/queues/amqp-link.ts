@@ -10,18 +10,18 @@ import {
   METHOD_FRAME,
   PROTOCOL_HEADER,
   readBodySize,
-} from '#ternmq/gateways/amqp/codec/frames.ts'
-import { contentFrames } from '#ternmq/gateways/amqp/codec/message-frames.ts'
+} from '#ternmq/modules/amqp/amqp091/codec/frames.ts'
+import { contentFrames } from '#ternmq/modules/amqp/amqp091/codec/message-frames.ts'
 import {
   type Fields,
   type Method,
   type MethodName,
   methodFrame,
   readMethod,
-} from '#ternmq/gateways/amqp/codec/methods.ts'
-import { headWith } from '#ternmq/gateways/amqp/codec/properties.ts'
+} from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
+import { headWith } from '#ternmq/modules/amqp/amqp091/codec/properties.ts'
 // a server loads it on demand, which would take real time
-import '#ternmq/gateways/amqp/gateway-code.ts'
+import '#ternmq/modules/amqp/amqp091/gateway-code.ts'
 import { Link, LinkLost, RESPONSE_MS_MAX, withConnection } from './link.ts'
 import { AMQP_PORT } from './topology.ts'
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { VirtualHost } from '#ternmq/broker/exchanges/virtual-host.ts'
+import type { VirtualHost } from '#ternmq/modules/amqp/model/virtual-host.ts'
 import type { AmqpLink } from './amqp-link.ts'
 
 type Step = (link: AmqpLink, name: string) => Promise<unknown>

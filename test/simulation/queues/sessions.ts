@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
-import type { Method } from '#ternmq/gateways/amqp/codec/methods.ts'
+import type { Method } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
 import type { ClientMachine } from '../cluster/client-machine.ts'
 import { draw } from '../draw.ts'
 import type { AmqpLink, Arrival } from './amqp-link.ts'

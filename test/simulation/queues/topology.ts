@@ -1,4 +1,4 @@
-import type { Table } from '#ternmq/broker/exchanges/model/table.ts'
+import type { Table } from '#ternmq/modules/amqp/model/types/table.ts'
 
 export const AMQP_PORT = 5672
 

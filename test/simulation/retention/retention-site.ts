@@ -2,7 +2,7 @@ import { RELEASE } from '#ternmq/base/release.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 // a server loads it on demand, which would take real time
-import '#ternmq/gateways/kafka/gateway-code.ts'
+import '#ternmq/modules/kafka/gateway/gateway-code.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'
 import { KAFKA_PORT } from '../kafka/kafka-link.ts'

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { type KafkaState, kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
+import { type KafkaState, kafkaState } from '#ternmq/modules/kafka/model/kafka-state.ts'
 import { brokerOf, type Group } from '../catalogue/joined-groups.ts'
 
 /** I55: watches which group serves each id. */

@@ -1,5 +1,5 @@
 import { messageOf } from '#ternmq/base/errors.ts'
-import type { Draft } from '#ternmq/broker/catalogue/section.ts'
+import type { Draft } from '#ternmq/broker/tables/catalogue/section.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
 import { leadingOf } from '../catalogue/joined-groups.ts'
 import { anyOf, type Stage } from '../catalogue/stage.ts'

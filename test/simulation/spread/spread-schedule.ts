@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
-import { DescribeTransactions } from '#ternmq/gateways/kafka/transactions/list-transactions.ts'
+import { DescribeTransactions } from '#ternmq/modules/kafka/gateway/transactions/list-transactions.ts'
 import { leaderOf } from '../catalogue/joined-groups.ts'
 import { anyOf, note, type Stage } from '../catalogue/stage.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'

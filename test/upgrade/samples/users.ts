@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import { AlterUserScramCredentials } from '#ternmq/gateways/kafka/admin/scram-users.ts'
-import { upsertionOf } from '#ternmq/gateways/kafka/test-kit/test-admin.ts'
+import { AlterUserScramCredentials } from '#ternmq/modules/kafka/gateway/admin/scram-users.ts'
+import { upsertionOf } from '#ternmq/modules/kafka/test-kit/test-admin.ts'
 import { basic, ROOT } from '../../e2e/guarded.ts'
 import { eventually } from '../../harness/eventually.ts'
 import { logIn } from '../../harness/kafka-login.ts'

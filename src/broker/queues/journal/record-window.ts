@@ -3,7 +3,7 @@ import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { MessageReader } from '../../../store/read/message-reader.ts'
 import { shuttingDown } from '../../shutting-down.ts'
-import { RecordCursor } from '../../view/record-cursor.ts'
+import { RecordCursor } from '../../topics/view/record-cursor.ts'
 
 export const COUNT_MAX = 256
 const BYTES_MAX = 256 * 1024

@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Draft } from '../../../broker/catalogue/section.ts'
+import type { Draft } from '../../../broker/tables/catalogue/section.ts'
 import { MACHINES } from '../../../protocol/catalogue/machines.ts'
 import { groupLock, machineLock } from '../../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'

@@ -1,5 +1,5 @@
 import { messageOf } from '../../../base/errors.ts'
-import type { Catalogue } from '../../../broker/catalogue/catalogue.ts'
+import type { Catalogue } from '../../../broker/tables/catalogue/catalogue.ts'
 import type { GroupReport, GroupState } from '../../../protocol/catalogue/group-report.ts'
 import type { MemberChanges } from '../../cluster.ts'
 import { type RecordedMove, recordedMoves } from './move-plan.ts'

@@ -1,4 +1,4 @@
-import type { Catalogue } from '../../../broker/catalogue/catalogue.ts'
+import type { Catalogue } from '../../../broker/tables/catalogue/catalogue.ts'
 import { groupLock, OPERATIONS, type Operation } from '../../../protocol/catalogue/operations.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { planFieldsOf } from '../operation-type.ts'

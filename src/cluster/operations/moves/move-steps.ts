@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Draft } from '../../../broker/catalogue/section.ts'
+import type { Draft } from '../../../broker/tables/catalogue/section.ts'
 import { type GroupReport, seatIn } from '../../../protocol/catalogue/group-report.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import { freeSlot, MACHINES, peerAddressOf, withMember } from '../../../protocol/catalogue/machines.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
-import type { Edit } from '../../../broker/catalogue/section.ts'
-import { SharedDraft } from '../../../broker/catalogue/shared-draft.ts'
+import type { Edit } from '../../../broker/tables/catalogue/section.ts'
+import { SharedDraft } from '../../../broker/tables/catalogue/shared-draft.ts'
 import { testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { CLUSTER } from '../../../protocol/catalogue/cluster.ts'
 import { entryOf } from '../../../protocol/catalogue/entry.ts'

@@ -1,0 +1,158 @@
+import { basename } from 'node:path'
+import { messageOf } from '../../../base/errors.ts'
+import { writtenJson } from '../../../base/written/json.ts'
+import { MISREAD, Places, SAVE_AS_UTF8 } from '../../../base/written/text.ts'
+import type { AvroImports } from './avro-imports.ts'
+import { AvroNames } from './avro-names.ts'
+import { undecodable } from './budget.ts'
+import type { SchemaText } from './schema.ts'
+
+const TYPES_MAX = 10_000
+const NAME_LENGTH_MAX = 1000
+const PRIMITIVE = /^(null|boolean|int|long|float|double|bytes|string)$/
+const NAMED = /^(record|error|enum|fixed)$/
+
+/** Avro for Java allows comments. A string without its end matches too, so that the search stays linear. */
+const STRING_OR_COMMENT = /"[^"\\]*(?:\\.[^"\\]*)*"?|\/\/[^\n\r]*|\/\*.*?(?:\*\/|$)/gs
+
+interface Definition {
+  readonly schema: object
+  readonly file: string
+}
+
+/** Named types by the substitute of their full name. They refer to other named types only by name. */
+type Definitions = Map<string, Definition>
+
+/** The file that is read, and where its named types go. */
+interface Target {
+  readonly file: string
+  readonly defined: Definitions
+}
+
+/**
+ * Turns the texts of a schema into input for avsc, with only what reading needs.
+ * Defaults are left out: a writer's schema needs none, and avsc refuses some that Java accepts.
+ */
+export class AvroFiles {
+  readonly names = new AvroNames()
+  readonly #imports: AvroImports | undefined
+  readonly #defined: Definitions = new Map()
+  readonly #searched = new Map<string, Definitions>()
+  #typeCount = 0
+
+  constructor(imports: AvroImports | undefined) {
+    this.#imports = imports
+  }
+
+  /** Keeps the named types of a file. @returns its schema @throws MqError */
+  add({ name, text }: SchemaText, defined = this.#defined): unknown {
+    const file = basename(name)
+    try {
+      const json = text.replace(STRING_OR_COMMENT, (part) =>
+        part[0] === '"' ? part : part.replace(/[^\n]/g, ' '),
+      )
+      const schema = writtenJson(json, (problem, at) =>
+        undecodable(`line ${new Places(text).of(at)}: ${problem}`),
+      )
+      return this.#copy(schema, '', { defined, file })
+    } catch (cause) {
+      throw undecodable(`${file} is not a valid Avro schema: ${messageOf(cause)}`, cause)
+    }
+  }
+
+  /** @throws MqError */
+  definitionOf(name: string): object {
+    if (!this.#defined.has(name)) this.#import(name)
+    const found = this.#defined.get(name)
+    if (found) return found.schema
+    const advice = this.#imports ? '. Add the folder of its .avsc file to importPaths' : ''
+    throw undecodable(`the type ${this.names.real(name)} is not defined${advice}`)
+  }
+
+  /** Only the first folder that has the type counts, and its files must agree on the type. */
+  #import(name: string): void {
+    for (const files of this.#imports?.(this.names.real(name)) ?? []) {
+      const having = files.map((file) => this.#definedIn(file)).filter((each) => each.has(name))
+      for (const [each, definition] of having[0] ?? []) this.#define(this.#defined, each, definition)
+      for (const defined of having) this.#define(this.#defined, name, defined.get(name) as Definition)
+      if (having.length > 0) return
+    }
+  }
+
+  #definedIn(file: SchemaText): Definitions {
+    const defined: Definitions = this.#searched.get(file.name) ?? new Map()
+    if (!this.#searched.has(file.name)) this.add(file, defined)
+    this.#searched.set(file.name, defined)
+    return defined
+  }
+
+  #define(defined: Definitions, name: string, given: Definition): void {
+    const before = defined.get(name)
+    if (before && JSON.stringify(before.schema) !== JSON.stringify(given.schema))
+      throw undecodable(
+        `${this.names.real(name)} has different definitions in ${before.file} and ${given.file}`,
+      )
+    if (!before) defined.set(name, given)
+  }
+
+  #copy(schema: unknown, space: string, target: Target): unknown {
+    if (++this.#typeCount > TYPES_MAX) throw undecodable(`it has more than ${TYPES_MAX} types`)
+    if (typeof schema === 'string')
+      return PRIMITIVE.test(schema) ? schema : this.names.substitute(fullNameOf(schema, space))
+    if (Array.isArray(schema)) return schema.map((branch) => this.#copy(branch, space, target))
+    const table = tableOf(schema)
+    const { type } = table
+    if (type === 'array') return { type, items: this.#copy(table.items, space, target) }
+    if (type === 'map') return { type, values: this.#copy(table.values, space, target) }
+    if (type === 'int' || type === 'long' || type === 'bytes') return { type, ...logicalOf(table) }
+    if (typeof type === 'string' && PRIMITIVE.test(type)) return type
+    const isNamed = typeof type === 'string' && NAMED.test(type)
+    return isNamed ? this.#named(table, space, target) : this.#copy(type, space, target)
+  }
+
+  /** Avro specification 1.12, "Names". @returns the substitute of its name */
+  #named(table: Readonly<Record<string, unknown>>, space: string, target: Target): string {
+    const { type, namespace, fields, symbols, size } = table
+    const fullName = fullNameOf(nameOf(table.name), typeof namespace === 'string' ? namespace : space)
+    const name = this.names.substitute(fullName)
+    const inner = fullName.slice(0, Math.max(0, fullName.lastIndexOf('.')))
+    const fieldOf = (field: unknown): object => ({
+      name: this.names.substitute(nameOf(tableOf(field).name)),
+      type: this.#copy(tableOf(field).type, inner, target),
+    })
+    const copy = {
+      ...{ type, name },
+      ...(Array.isArray(fields) && { fields: fields.map(fieldOf) }),
+      ...(Array.isArray(symbols) && { symbols: symbols.map((each) => this.names.substitute(nameOf(each))) }),
+      ...(type === 'fixed' && typeof size === 'number' && { size, ...logicalOf(table) }),
+    }
+    this.#define(target.defined, name, { schema: copy, file: target.file })
+    return name
+  }
+}
+
+function fullNameOf(name: string, space: string): string {
+  const fullName = space === '' || name.includes('.') ? name : `${space}.${name}`
+  // each type inside of a namespace repeats it
+  if (fullName.length > NAME_LENGTH_MAX)
+    throw undecodable(`a full name has more than ${NAME_LENGTH_MAX} characters`)
+  return fullName
+}
+
+/** The attributes that `Logical` reads. */
+function logicalOf({ logicalType, scale = 0 }: Readonly<Record<string, unknown>>): object {
+  return typeof logicalType === 'string'
+    ? { logicalType: 'logical', meaning: logicalType, scale: Number(scale) }
+    : {}
+}
+
+function tableOf(value: unknown): Readonly<Record<string, unknown>> {
+  if (typeof value !== 'object' || value === null) throw undecodable('a "type" is missing')
+  return value as Record<string, unknown>
+}
+
+function nameOf(name: unknown): string {
+  if (typeof name === 'string' && name.includes(MISREAD)) throw undecodable(SAVE_AS_UTF8)
+  if (typeof name === 'string') return name
+  throw undecodable(name === undefined ? 'a name is missing' : `${JSON.stringify(name)} is not a valid name`)
+}

@@ -1,0 +1,49 @@
+import { join } from 'node:path'
+import { encodingOf, type WrittenFile } from '../../../base/written/text.ts'
+import type { SchemaText } from './schema.ts'
+
+/** For each folder in turn, the files that may define the type with this full name. */
+export type AvroImports = (fullName: string) => Iterable<readonly SchemaText[]>
+
+interface Folders {
+  list(folder: string): readonly string[]
+  /** Unlike `take`, it does not count towards the size of the schema. */
+  peek(path: string): WrittenFile | undefined
+  take(path: string): SchemaText | undefined
+}
+
+/** The last part of a name that is defined, as a type or as a field. */
+const DEFINED_NAME = /"name"\s*:\s*"(?:[^"]*\.)?([^".]*)"/g
+
+/**
+ * Avro has no import statement, and no rule for file names. So all `.avsc` files of a folder are searched, then those of its
+ * subfolder for the namespace. Only files that have the name are parsed, so a mistake in another one has no effect.
+ */
+export function avroImports(importPaths: readonly string[], { list, peek, take }: Folders): AvroImports {
+  const indexOf = remembered((folder) =>
+    list(folder)
+      .filter((name) => /^[^.].*\.avsc$/i.test(name))
+      .sort()
+      .flatMap((name) => peek(join(folder, name)) ?? [])
+      .map(({ content, path }) => {
+        const found = new TextDecoder(encodingOf(content)).decode(content).matchAll(DEFINED_NAME)
+        return { path, names: new Set(Array.from(found, ([, name]) => name)) }
+      }),
+  )
+  const textOf = remembered(take)
+  return function* (fullName) {
+    const space = fullName.split('.')
+    const name = space.pop()
+    for (const folder of new Set(importPaths.flatMap((path) => [path, join(path, ...space)])))
+      yield indexOf(folder).flatMap(({ names, path }) => (names.has(name) && textOf(path)) || [])
+  }
+}
+
+function remembered<Result>(read: (path: string) => Result): (path: string) => Result {
+  const results = new Map<string, Result>()
+  return (path) => {
+    const result = results.get(path) ?? read(path)
+    results.set(path, result)
+    return result
+  }
+}

@@ -1,0 +1,80 @@
+// One file of a Protobuf schema. Confluent's client for Python registers it as a
+// FileDescriptorProto in base64. Some registries turn that into text, and others return it as it is.
+import { basename } from 'node:path'
+import protobuf from 'protobufjs'
+import descriptors, {
+  type IDescriptorProto,
+  type IEnumDescriptorProto,
+  type IFileDescriptorProto,
+} from 'protobufjs/ext/descriptor.js'
+import { messageOf } from '../../../base/errors.ts'
+import { undecodable } from './budget.ts'
+import type { SchemaText } from './schema.ts'
+
+const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/
+
+/** A message with those nested in it, in the order that message indexes count. */
+export interface Outline {
+  /** With its package. */
+  readonly name: string
+  readonly nested: readonly Outline[]
+}
+
+export interface ProtobufFile {
+  readonly imports: readonly string[]
+  readonly messages: readonly Outline[]
+}
+
+/**
+ * Adds the types of a file to `root`, without resolving them.
+ * @throws MqError
+ */
+export function addFile(file: SchemaText, root: protobuf.Root): ProtobufFile {
+  try {
+    return BASE64.test(file.text) ? addDescriptor(file.text, root) : addText(file.text, root)
+  } catch (cause) {
+    throw invalid(file, cause)
+  }
+}
+
+export function invalid({ name }: SchemaText, cause: unknown): Error {
+  return undecodable(`${basename(name)} is not a valid Protobuf schema: ${messageOf(cause)}`, cause)
+}
+
+function addText(text: string, root: protobuf.Root): ProtobufFile {
+  const { imports = [], weakImports = [], package: name } = protobuf.parse(text, root, { keepCase: true })
+  return { imports: [...imports, ...weakImports], messages: outlinesIn(name ? root.define(name) : root) }
+}
+
+function outlinesIn({ nestedArray }: protobuf.NamespaceBase): Outline[] {
+  return nestedArray
+    .filter((each) => each instanceof protobuf.Type)
+    .map((type) => ({ name: type.fullName.slice(1), nested: outlinesIn(type) }))
+}
+
+/** `Root.fromDescriptor` would resolve the types before their imports are there. */
+function addDescriptor(text: string, root: protobuf.Root): ProtobufFile {
+  const file = descriptors.FileDescriptorProto.decode(Buffer.from(text, 'base64')) as IFileDescriptorProto
+  const { dependency = [], enumType = [], messageType = [], package: name, syntax } = file
+  // editions differ in options that only writers and defaults need
+  const context = { edition: syntax === 'proto3' ? syntax : 'proto2', keepCase: true }
+  const messages = outlinesOf(messageType, enumType, name ? `${name}.` : '')
+  const scope = name ? root.define(name) : root
+  for (const each of messageType) scope.add(protobuf.Type.fromDescriptor(each, context))
+  for (const each of enumType) scope.add(protobuf.Enum.fromDescriptor(each, context))
+  return { imports: dependency, messages }
+}
+
+/** In a descriptor, the entry of each map is a nested message too. */
+function outlinesOf(
+  messages: readonly IDescriptorProto[],
+  enums: readonly IEnumDescriptorProto[],
+  prefix: string,
+): Outline[] {
+  // protobufjs would invent names, and two bytes would then make a whole type
+  if ([...messages, ...enums].some(({ name }) => !name)) throw new Error('a message or enum has no name')
+  return messages.map(({ enumType = [], name, nestedType = [] }) => ({
+    name: `${prefix}${name}`,
+    nested: outlinesOf(nestedType, enumType, `${prefix}${name}.`),
+  }))
+}

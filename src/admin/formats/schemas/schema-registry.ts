@@ -1,0 +1,147 @@
+import { errnoOf, type MqError } from '../../../base/errors.ts'
+import type { SchemaSources } from './body-schemas.ts'
+import { undecodable } from './budget.ts'
+import { SCHEMA_CHARACTERS_MAX, SCHEMA_PARTS_MAX, type Schema, type SchemaText } from './schema.ts'
+import { type Loaded, RETRY_MS, SchemaCache } from './schema-cache.ts'
+
+/** For a schema with all its references. */
+const TIMEOUT_MS = 5000
+
+/** Producers choose the ids, so the lookups within `RETRY_MS` are limited. */
+const LOOKUPS_MAX = 200
+
+const RESPONSE_BYTES_MAX = 2 * SCHEMA_CHARACTERS_MAX
+
+/** A registry as the operator has named it. */
+export interface RegistryAccess {
+  /** Ends with a slash, and has no credentials. */
+  readonly url: string
+  readonly authorization: string | undefined
+}
+
+/** The fields that Confluent's API has for a schema. */
+interface Registered {
+  readonly schema: string
+  readonly schemaType?: unknown
+  readonly references?: unknown
+}
+
+/** Reads schemas by their id from the API of Confluent's Schema Registry. Its errors name no address or secret. */
+export class SchemaRegistry {
+  readonly access: RegistryAccess
+  readonly #sources: SchemaSources
+  readonly #cache: SchemaCache<number>
+  #window = { untilMs: 0, lookups: 0, guesses: 0 }
+  /** Without it, a list would wait for the timeout once for each id. */
+  #outage: { readonly untilMs: number; readonly error: MqError } | undefined
+
+  constructor(access: RegistryAccess, sources: SchemaSources) {
+    this.access = access
+    this.#sources = sources
+    // the schema of an id never changes
+    this.#cache = new SchemaCache(sources.clock, Number.POSITIVE_INFINITY)
+  }
+
+  /**
+   * @param isGuess whether the id may be other data. Guesses have a limit of their own
+   * @throws MqError
+   */
+  schemaOf(id: number, isGuess: boolean): Promise<Schema> {
+    return this.#cache.get(id, () => {
+      // throws at once, so that the refusal is not cached for the id
+      this.#admit(isGuess ? 'guesses' : 'lookups')
+      const stop = new AbortController()
+      const timer = this.#sources.clock.after(TIMEOUT_MS, () => stop.abort())
+      return this.#load(id, stop.signal).finally(() => timer.cancel())
+    })
+  }
+
+  #admit(kind: 'lookups' | 'guesses'): void {
+    const nowMs = this.#sources.clock.monoMs()
+    if (this.#outage && nowMs < this.#outage.untilMs) throw this.#outage.error
+    if (nowMs >= this.#window.untilMs) this.#window = { untilMs: nowMs + RETRY_MS, lookups: 0, guesses: 0 }
+    if (++this.#window[kind] > LOOKUPS_MAX)
+      throw undecodable(
+        `more than ${LOOKUPS_MAX} schema ids were looked up. Try again in ${RETRY_MS / 1000} s`,
+      )
+  }
+
+  async #load(id: number, signal: AbortSignal): Promise<Loaded> {
+    const what = `schema ${id}`
+    const references: SchemaText[] = []
+    const seen = new Set<string>()
+    let characters = 0
+    const visit = async (path: string, name: string): Promise<Registered> => {
+      const registered = await this.#get(path, name, signal)
+      characters += registered.schema.length
+      if (characters > SCHEMA_CHARACTERS_MAX) throw undecodable(`${what} is too large`)
+      for (const reference of Array.isArray(registered.references) ? registered.references : []) {
+        const [inner, innerName] = [pathOf(reference, what), String(reference.name)]
+        if (seen.has(innerName)) continue
+        if (seen.add(innerName).size > SCHEMA_PARTS_MAX)
+          throw undecodable(`${what} has more than ${SCHEMA_PARTS_MAX} references`)
+        const { schema } = await visit(inner, `reference ${innerName} of ${what}`)
+        references.push({ name: innerName, text: schema })
+      }
+      return registered
+    }
+    const { schema: text, schemaType } = await visit(`schemas/ids/${id}`, what)
+    return { characters, schema: await parsed(schemaType ?? 'AVRO', { name: what, text }, references) }
+  }
+
+  async #get(path: string, what: string, signal: AbortSignal): Promise<Registered> {
+    const { authorization, url } = this.access
+    const headers = {
+      accept: 'application/vnd.schemaregistry.v1+json, application/json',
+      ...(authorization && { authorization }),
+    }
+    const { status, body } = await this.#sources
+      .get(new URL(path, url), { headers, signal, bytesMax: RESPONSE_BYTES_MAX })
+      .catch((cause: unknown) => {
+        const reason = signal.aborted
+          ? `did not respond within ${TIMEOUT_MS / 1000} s`
+          : `cannot be reached (${errnoOf(cause) ?? 'no connection'})`
+        throw this.#down(undecodable(`the schema registry ${reason}`, cause))
+      })
+    if (status === 404) throw undecodable(`the schema registry has no ${what}`)
+    if (status === 401 || status === 403)
+      throw undecodable(`the schema registry refuses the credentials for ${what} (status ${status})`)
+    if (status >= 300 && status < 400)
+      throw this.#down(undecodable('the schema registry redirects, which is not followed. Set its final URL'))
+    if (status !== 200) throw undecodable(`the schema registry responds with status ${status} for ${what}`)
+    if (body.length > RESPONSE_BYTES_MAX) throw undecodable(`${what} is too large`)
+    return registeredOf(body, what)
+  }
+
+  #down(error: MqError): MqError {
+    this.#outage = { error, untilMs: this.#sources.clock.monoMs() + RETRY_MS }
+    return error
+  }
+}
+
+/** A subject cannot leave its place in the path. */
+function pathOf(reference: { subject?: unknown; version?: unknown } | null, what: string): string {
+  const { subject, version } = reference ?? {}
+  if (typeof subject !== 'string' || /^\.{0,2}$/.test(subject) || !Number.isInteger(version))
+    throw undecodable(`${what} has a reference without a valid subject and version`)
+  return `subjects/${encodeURIComponent(subject)}/versions/${version === -1 ? 'latest' : version}?deleted=true`
+}
+
+/** The error has no part of the response, which may repeat the credentials. */
+function registeredOf(body: Buffer, what: string): Registered {
+  const reason = `the response for ${what} is not that of a schema registry. Check its URL`
+  try {
+    const registered = JSON.parse(body.toString())
+    if (typeof registered?.schema === 'string') return registered
+  } catch (cause) {
+    throw undecodable(reason, cause)
+  }
+  throw undecodable(reason)
+}
+
+async function parsed(type: unknown, main: SchemaText, references: readonly SchemaText[]): Promise<Schema> {
+  if (type === 'AVRO') return (await import('./avro-schema.ts')).avroSchema(main, references)
+  if (type !== 'PROTOBUF') throw undecodable(`${main.name} is neither Avro nor Protobuf`)
+  const { protobufSchema } = await import('./protobuf-schema.ts')
+  return protobufSchema(main, (name) => references.find((each) => each.name === name))
+}

@@ -1,0 +1,148 @@
+import {
+  type Alias,
+  Composer,
+  type CST,
+  type Document,
+  type ErrorCode,
+  isAlias,
+  isNode,
+  isScalar,
+  Lexer,
+  type Node,
+  Parser,
+  visit,
+} from 'yaml'
+import { MqError } from '../../../base/errors.ts'
+import { pushAll } from '../../../base/lists.ts'
+import { Places, type WrittenFile, writtenText } from '../../../base/written/text.ts'
+import { readSimpleBlocks } from './simple-blocks.ts'
+
+/** Steps from the top of a file to a value: two for each table, one for each list. */
+const DEPTH_MAX = 32
+
+const TOO_DEEP = 'lists and tables are nested too deeply'
+
+const USE_QUOTES = 'Put a value that begins with * & ! % @ or `, or contains ": " or " #", in quotes'
+
+/** The messages of the parser can contain secrets. */
+const SYNTAX_PROBLEMS: Readonly<Partial<Record<ErrorCode, string>>> = {
+  BAD_ALIAS: `a * or & must be followed by a name. ${USE_QUOTES}`,
+  TAB_AS_INDENT: 'the line is indented with a tab. Use spaces',
+  BAD_SCALAR_START: `a value begins with a reserved character. ${USE_QUOTES}`,
+  BAD_INDENT: 'the line is indented wrongly, or a bracket is not closed',
+  BAD_DQ_ESCAPE: 'a backslash in double quotes must be written twice. Or use single quotes',
+  MISSING_CHAR: 'a quote, bracket, comma, colon or space is missing',
+  MULTILINE_IMPLICIT_KEY: 'a colon, or an ordinary space after it, is missing',
+  BLOCK_AS_IMPLICIT_KEY: `the next line is indented wrongly, or the value has a colon. ${USE_QUOTES}`,
+}
+
+/** A parsed file of YAML or JSON. All scalars are texts, so that a name 007 does not become 7. */
+export class YamlFile {
+  /** The value at the top. */
+  readonly contents: unknown
+  #document: Document | undefined
+  readonly #file: WrittenFile
+  readonly #text: string
+  #places: Places | undefined
+  readonly #aliased = new Map<Alias, Node>()
+  /** Aliases let a short file have very many values. */
+  #readsLeft: number
+
+  /** @throws MqError with the place of the first mistake */
+  constructor(file: WrittenFile) {
+    this.#file = file
+    this.#text = writtenText(file)
+    this.#readsLeft = 100_000 + 10 * this.#text.length
+    this.contents = readSimpleBlocks(this.#text) ?? this.#checkedContents()
+  }
+
+  /** The whole file with its comments. */
+  get document(): Document {
+    this.#document ??= this.#parsed()
+    return this.#document
+  }
+
+  /**
+   * The library composes values by recursion. Near the end of the stack, V8 can end the process instead of
+   * throwing an error. So the depth is checked before.
+   */
+  #parsed(): Document {
+    const parser = new Parser()
+    const tokens: CST.Token[] = []
+    for (const lexeme of new Lexer().lex(this.#text)) {
+      pushAll(tokens, parser.next(lexeme))
+      if (parser.stack.length > 2 * DEPTH_MAX) throw this.error(parser.offset, TOO_DEEP)
+    }
+    // the library's own search for repeated keys is quadratic
+    const composer = new Composer({ schema: 'failsafe', uniqueKeys: false })
+    const [first, second] = composer.compose([...tokens, ...parser.end()], true, this.#text.length)
+    if (second && first?.errors.length === 0)
+      throw this.error(second.range[0], 'this is not valid YAML: a second document begins. Remove the ---')
+    return first as Document
+  }
+
+  #checkedContents(): unknown {
+    const [error] = this.document.errors
+    if (error) {
+      const commentAt = this.#text.search(/^[ \t]*\/[/*]/m)
+      if (commentAt >= 0 && commentAt <= error.pos[1])
+        throw this.error(commentAt, 'a comment must begin with #, not with // or /*')
+      const problem = SYNTAX_PROBLEMS[error.code] ?? `check the indentation. ${USE_QUOTES}`
+      throw this.error(error.pos[0], `this is not valid YAML: ${problem}`)
+    }
+    this.#findAliases()
+    return this.document.contents
+  }
+
+  /** `line:column` */
+  placeOf(offset: number): string {
+    this.#places ??= new Places(this.#text)
+    return this.#places.of(offset)
+  }
+
+  error(offset: number, problem: string): MqError {
+    return new MqError(this.#file.kind, `${this.#file.path}:${this.placeOf(offset)}: ${problem}`)
+  }
+
+  /**
+   * Returns a node, or what it stands for.
+   * @throws MqError
+   */
+  resolve(node: unknown): Node | undefined {
+    if (!isNode(node)) return undefined
+    if (--this.#readsLeft < 0) throw this.error(offsetOf(node), 'aliases repeat too many values')
+    return isAlias(node) ? this.#aliased.get(node) : node
+  }
+
+  #findAliases(): void {
+    const anchors = new Map<string, Node>()
+    const anchored: Node[] = []
+    visit(this.document, {
+      Node: (_, node, path) => {
+        if (path.length > DEPTH_MAX) this.#refuse(node, TOO_DEEP)
+        if (node.tag?.startsWith('!')) this.#refuse(node, `a ! is not a part of the value. ${USE_QUOTES}`)
+        if (isAlias(node)) this.#alias(node, anchors.get(node.source), path)
+        else if (node.anchor) {
+          anchors.set(node.anchor, node)
+          anchored.push(node)
+        }
+      },
+    })
+    const used = new Set(this.#aliased.values())
+    const unused = anchored.find((node) => isScalar(node) && !used.has(node))
+    if (unused) this.#refuse(unused, `a word after & is not a part of the value. ${USE_QUOTES}`)
+  }
+
+  #alias(node: Alias, target: Node | undefined, path: readonly unknown[]): void {
+    if (!target || path.includes(target)) this.#refuse(node, `a * names an earlier value. ${USE_QUOTES}`)
+    this.#aliased.set(node, target)
+  }
+
+  #refuse(node: Node, problem: string): never {
+    throw this.error(offsetOf(node), problem)
+  }
+}
+
+export function offsetOf(node: Node): number {
+  return node.range?.[0] ?? 0
+}

@@ -1,0 +1,35 @@
+import { stringify } from 'yaml'
+import { terminalText } from '../../../base/written/terminal-text.ts'
+
+/** Texts that need no quotes. The library decides about all others. */
+const WORD = /^(?!(true|false|null)$)[a-z_][\w.-]*$/i
+
+/**
+ * Writes a table of texts, numbers, switches, lists and tables as YAML. The library takes several times as
+ * long, and writes characters that a terminal must not get.
+ */
+export function yamlLines(table: object): string[] {
+  const lines: string[] = []
+  addLines(lines, table, '')
+  return lines
+}
+
+function addLines(lines: string[], parent: object, indent: string): void {
+  for (const [name, value] of Object.entries(parent) as [string, unknown][]) {
+    if (value === undefined) continue
+    const head = Array.isArray(parent) ? `${indent}-` : `${indent}${scalarOf(name)}:`
+    if (typeof value !== 'object' || value === null) lines.push(`${head} ${scalarOf(value)}`)
+    else if (Object.values(value).every((each) => each === undefined))
+      lines.push(`${head} ${Array.isArray(value) ? '[]' : '{}'}`)
+    else {
+      lines.push(head)
+      addLines(lines, value, `${indent}  `)
+    }
+  }
+}
+
+function scalarOf(value: unknown): string {
+  if (typeof value !== 'string' || WORD.test(value)) return String(value)
+  if (terminalText(value) !== value) return terminalText(JSON.stringify(value))
+  return stringify(value, { lineWidth: 0, blockQuote: false }).slice(0, -1)
+}

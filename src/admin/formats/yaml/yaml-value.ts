@@ -1,0 +1,208 @@
+import { type Document, isMap, isScalar, isSeq, type Node } from 'yaml'
+import { MqError } from '../../../base/errors.ts'
+import { nearestName } from '../../../base/written/nearest-name.ts'
+import { terminalText } from '../../../base/written/terminal-text.ts'
+import { MISREAD, SAVE_AS_UTF8, type WrittenFile } from '../../../base/written/text.ts'
+import { type Bounds, booleanOf, integerOf, wordOf } from '../../../base/written/values.ts'
+import { offsetOf, YamlFile } from './yaml-file.ts'
+
+const NOTHING = /^(|~|null|Null|NULL)$/
+const NUMBER = /^([-+]?\d+(\.\d*)?(e[-+]?\d+)?|0x[\da-f]+|0o[0-7]+)$/i
+
+const NO_COLON = 'a key needs a colon and a space after it. Put a value with a comma in quotes'
+
+/** Longest name in an error. */
+const NAME_LENGTH_MAX = 100
+
+/** Texts, lists and tables, without their places. */
+export type Plain = string | null | readonly Plain[] | { readonly [name: string]: Plain }
+
+/**
+ * Reads a file of YAML or JSON.
+ * @throws MqError
+ */
+export function readYaml(file: WrittenFile): YamlValue {
+  const parsed = new YamlFile(file)
+  const node = parsed.resolve(parsed.contents)
+  return new YamlValue(parsed, node, '', node ? offsetOf(node) : 0)
+}
+
+/**
+ * A value in a file of YAML or JSON. Its reader decides what type it has. Methods throw MqError with file,
+ * line and column, and never with the value, which may be a secret.
+ */
+export class YamlValue {
+  readonly #file: YamlFile
+  readonly #node: Node | undefined
+  /** The keys that lead to it: `topics.orders`. */
+  readonly #name: string
+  /** Position in the file. For a value with a key, the position of the key. */
+  readonly #offset: number
+
+  constructor(file: YamlFile, node: Node | undefined, name: string, offset: number) {
+    this.#file = file
+    this.#node = node
+    this.#name = name
+    this.#offset = offset
+  }
+
+  /** The whole file, for changes that keep its comments. */
+  get document(): Document {
+    return this.#file.document
+  }
+
+  /** `line:column` */
+  get place(): string {
+    return this.#file.placeOf(this.#offset)
+  }
+
+  get kind(): 'nothing' | 'text' | 'list' | 'table' {
+    const node = this.#node
+    if (isMap(node)) return 'table'
+    if (isSeq(node)) return 'list'
+    if (!isScalar(node)) return 'nothing'
+    return node.type === 'PLAIN' && NOTHING.test(String(node.value)) ? 'nothing' : 'text'
+  }
+
+  /** Like `given`, for a list or table whose key may have lost its items by mistake. */
+  get whole(): YamlValue | undefined {
+    if (this.#node && !this.given)
+      throw this.error('has no value. Write [] or {} to empty it, or remove the key to keep it')
+    return this.given
+  }
+
+  /** Undefined if its key is missing, or has no value. */
+  get given(): YamlValue | undefined {
+    return this.kind === 'nothing' ? undefined : this
+  }
+
+  /** Like `text`, but it can have `MISREAD`. */
+  uncheckedText(): string {
+    if (this.kind === 'text' && isScalar(this.#node)) return String(this.#node.value)
+    throw this.#mustBe('one value')
+  }
+
+  text(): string {
+    const text = this.uncheckedText()
+    if (text.includes(MISREAD)) throw this.error(`cannot be read: ${SAVE_AS_UTF8}`)
+    return text
+  }
+
+  /** YAML 1.1, which RocketMQ reads, has `yes`, `on`, `no` and `off` too. */
+  flag(): boolean {
+    const text = this.kind === 'text' ? this.text().trim() : ''
+    const value = booleanOf(text.replace(/^(yes|on)$/i, 'true').replace(/^(no|off)$/i, 'false'))
+    if (value === undefined) throw this.#mustBe('true or false')
+    return value
+  }
+
+  /** Like `text`, but a number such as 0x10 or 4e6 has its usual form. */
+  numberText(): string {
+    const text = this.text().trim()
+    return NUMBER.test(text) ? String(Number(text)) : text
+  }
+
+  integer(bounds: Bounds): number {
+    const value = this.kind === 'text' ? integerOf(this.numberText(), bounds) : undefined
+    if (value === undefined) throw this.#mustBe(`an integer from ${bounds.min} to ${bounds.max}`)
+    return value
+  }
+
+  word<const Word extends string>(words: readonly Word[]): Word {
+    const value = this.kind === 'text' ? wordOf(this.text(), words) : undefined
+    if (value === undefined) throw this.#mustBe(`one of ${words.join(', ')}`)
+    return value
+  }
+
+  /** Empty if it is not given. */
+  list(): YamlValue[] {
+    const node = this.#node
+    if (!isSeq(node) && this.given) throw this.#mustBe('a list, with "- " before each item')
+    return (isSeq(node) ? node.items : []).map((item, index) => {
+      const found = this.#file.resolve(item)
+      const offset = found ? offsetOf(found) : this.#offset
+      return new YamlValue(this.#file, found, `${this.#name}[${index}]`, offset)
+    })
+  }
+
+  /**
+   * Empty if it is not given.
+   * @param onRepeated gets the error for a name that is given twice. Default: throws it
+   */
+  table(onRepeated: (name: string, error: MqError) => void = refuse): Map<string, YamlValue> {
+    const node = this.#node
+    if (!isMap(node) && this.given) throw this.#mustBe('a table, with "name: value" in each line')
+    const table = new Map<string, YamlValue>()
+    for (const pair of isMap(node) ? node.items : []) {
+      const key = this.#file.resolve(pair.key)
+      const offset = key ? offsetOf(key) : this.#offset
+      if (!isScalar(key))
+        throw this.#file.error(offset, 'a key must be a name. Put a value with { or [ in quotes')
+      // the key may contain a secret then
+      if (pair.value === null) throw this.#file.error(offset, NO_COLON)
+      const name = String(key.value)
+      const value = this.#child(name, this.#file.resolve(pair.value), offset)
+      if (name.includes(MISREAD)) throw value.error(`cannot be read: ${SAVE_AS_UTF8}`)
+      if (table.has(name)) onRepeated(name, value.error('is given twice'))
+      table.set(name, value)
+    }
+    return withMerged(table)
+  }
+
+  /** Reads a table that may have these keys only. */
+  fields<const Key extends string>(keys: readonly Key[]): Record<Key, YamlValue> {
+    const table = this.table()
+    for (const [name, value] of table) {
+      if (keys.some((key) => key === name)) continue
+      const meant = nearestName(name, keys)
+      throw value.error(`is unknown. ${meant ? `Did you mean ${meant}?` : `Known are ${keys.join(', ')}`}`)
+    }
+    const entries = keys.map((key) => [key, table.get(key) ?? this.#child(key, undefined, this.#offset)])
+    return Object.fromEntries(entries) as Record<Key, YamlValue>
+  }
+
+  plain(): Plain {
+    const { kind } = this
+    if (kind === 'list') return this.list().map((item) => item.plain())
+    if (kind === 'table')
+      return Object.fromEntries([...this.table()].map(([name, each]) => [name, each.plain()]))
+    return kind === 'text' ? this.text() : null
+  }
+
+  /** Runs a function, and adds the place of this value to its MqError. */
+  check<Result>(read: () => Result): Result {
+    try {
+      return read()
+    } catch (error) {
+      throw error instanceof MqError ? this.#file.error(this.#offset, error.message) : error
+    }
+  }
+
+  /** @param problem continues the name of the value: `is too long` */
+  error(problem: string): MqError {
+    return this.#file.error(this.#offset, `${this.#name || 'the content'} ${problem}`)
+  }
+
+  #mustBe(expected: string): MqError {
+    return this.error(this.given ? `must be ${expected}` : 'is missing')
+  }
+
+  #child(key: string, node: Node | undefined, offset: number): YamlValue {
+    const name = terminalText(key.slice(0, NAME_LENGTH_MAX))
+    return new YamlValue(this.#file, node, this.#name === '' ? name : `${this.#name}.${name}`, offset)
+  }
+}
+
+function refuse(_: string, error: MqError): never {
+  throw error
+}
+
+/** Replaces the key `<<` by the entries of its tables, unless the table has them itself. */
+function withMerged(table: Map<string, YamlValue>): Map<string, YamlValue> {
+  const merged = table.get('<<')
+  if (!merged) return table
+  table.delete('<<')
+  for (const each of merged.kind === 'list' ? merged.list() : [merged])
+    for (const [name, value] of each.table()) if (!table.has(name)) table.set(name, value)
+  return table
+}

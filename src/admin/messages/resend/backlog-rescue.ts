@@ -1,0 +1,460 @@
+import { pushAll } from '../../../base/lists.ts'
+import { ClientError } from '../../../client/client-error.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import type { MessageExt } from '../../../protocol/message/message-codec.ts'
+import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
+import { type MessageQueue, messageQueueKey } from '../../../protocol/model/message-queue.ts'
+import { groupOfTopic, isSystemTopic } from '../../../protocol/model/names.ts'
+import type { BrokerAddress, Cluster } from '../../cluster/cluster.ts'
+import { Failover, type QueuePlace } from '../../cluster/failover.ts'
+import { mapTogether } from '../../cluster/many-requests.ts'
+import { statusAt } from '../../cluster/refused-brokers.ts'
+import { spreadPartitionsOf } from '../../cluster/topic-partitions.ts'
+import { storedOf } from '../../dialects/message-content.ts'
+import type { Partitioning, QueueRange } from '../../dialects/partitioning.ts'
+import { clientCount, consumeStatsOf } from '../../groups/group-progress.ts'
+import { counted } from '../../output/rows.ts'
+import { holdsAmong, warnOfHolds } from '../../groups/held-queues.ts'
+import { QueueReader } from '../../groups/queue-reader.ts'
+import type { Row, VerbContext } from '../../verb.ts'
+import { ownAmong } from './own-messages.ts'
+import { copyOf, Pace, resend } from './resend.ts'
+
+/** Messages that are moved before the offset of the group is committed. */
+const BATCH_COUNT = 32
+
+/** What to move, and how. */
+export interface RescueOrder {
+  readonly group: string
+  readonly topic: string
+  /** Topic with more queues. Created on every broker with unread messages. */
+  readonly into: string
+  /** Queues of that topic per broker. */
+  readonly queueCount: number
+  readonly partitioning: Partitioning
+  /** Messages per second. Undefined: no limit. */
+  readonly rate: number | undefined
+  /** Whether to continue although clients of the group are connected. */
+  readonly isForced: boolean
+}
+
+/** Position of a message. */
+interface Place {
+  readonly queue: MessageQueue
+  readonly queueOffset: number
+}
+
+/** Result of a rescue. */
+interface Rescued {
+  /** One row per queue. */
+  readonly rows: Row[]
+  /**
+   * Messages that an earlier run has moved and the group has consumed since. The group does not get
+   * them again.
+   */
+  readonly consumed: number
+  /** Whether unread messages are left behind an open Kafka transaction. */
+  readonly isHeld: boolean
+}
+
+/** Unread messages of a group in a queue, up to its end at the start. */
+interface Backlog extends QueuePlace {
+  readonly from: number
+  readonly end: number
+  /** Whether it ends at an open Kafka transaction. */
+  readonly isHeld: boolean
+}
+
+/**
+ * Finds the unread messages of a group in the queues that these brokers have of a topic. Warns of those that an open
+ * Kafka transaction holds up, and leaves them out.
+ * @throws ClientError invalidParameter if the group has unread retained records
+ */
+export async function backlogsOf(
+  { cluster, warn }: VerbContext,
+  { group, topic }: Pick<RescueOrder, 'group' | 'topic'>,
+  brokers: readonly BrokerAddress[],
+): Promise<Backlog[]> {
+  const { admin } = cluster.client
+  const addresses = new Map(brokers.map(({ brokerName, address }) => [brokerName, address]))
+  const backlogs = await mapTogether(await cluster.physicalQueues(topic), async (queue) => {
+    const address = addresses.get(queue.brokerName)
+    if (address === undefined) return []
+    const min = await admin.minOffset(queue)
+    const committed = (await admin.committedOffset(group, queue)) ?? min
+    if (committed < min) await refuseRetained(cluster, group, { queue, address }, min)
+    const from = Math.max(committed, min)
+    return [{ queue, address, from, end: await admin.maxOffset(queue), isHeld: false }]
+  })
+  const unread = backlogs.flat().filter(({ end, from }) => end > from)
+  const holds = (await holdsAmong({ cluster, warn }, unread)).filter(
+    ({ offset, place }) => offset < place.end,
+  )
+  for (const { offset, place } of holds) {
+    place.end = Math.max(offset, place.from)
+    place.isHeld = true
+  }
+  warnOfHolds(
+    { warn },
+    holds,
+    'The messages from there on are not moved. Run the rescue again after its end.',
+  )
+  return backlogs.flat()
+}
+
+/** A rescue reads only the log, and its commits would skip the records that a Kafka group gets before `min`. */
+async function refuseRetained(
+  cluster: Cluster,
+  group: string,
+  { address, queue }: QueuePlace,
+  min: number,
+): Promise<void> {
+  const { brokerName, queueId, topic } = queue
+  const stats = await consumeStatsOf(cluster, address, { consumerGroup: group, topic })
+  const next = [...(stats?.offsetTable ?? [])].find(([each]) => each.queueId === queueId)?.[1].consumerOffset
+  // RocketMQ reports the offset of a group also if its message has expired
+  if (next === undefined || next >= min || (await statusAt(cluster, address)) === undefined) return
+  throw new ClientError(
+    'invalidParameter',
+    `Group ${group} has not read the retained records of ${topic} in queue ${queueId} of ${brokerName}, and a rescue cannot move them. ` +
+      `Let its Kafka consumers read up to offset ${min} first.`,
+  )
+}
+
+/**
+ * Moves the unread messages of a group to a topic with more queues, so that more clients can share
+ * them, and commits the group's offset after them. After an interruption it can be run again: it
+ * continues at the committed offset, and recognises copies that were already sent.
+ * @throws ClientError invalidParameter while clients of the group are connected, as they would
+ *   consume the same messages
+ */
+export async function rescue(context: VerbContext, order: RescueOrder): Promise<Rescued> {
+  const { cluster } = context
+  const clients = await clientCount(cluster, order.group, {})
+  if (clients > 0 && !order.isForced)
+    throw new ClientError(
+      'invalidParameter',
+      `${counted(clients, 'client')} of ${order.group} ${clients === 1 ? 'is' : 'are'} connected. Stop ${clients === 1 ? 'it' : 'them'} first, or add --force`,
+    )
+  const backlogs = await backlogsOf(context, order, await cluster.mastersOf(order.topic))
+  const total = backlogs.reduce((sum, { from, end }) => sum + Math.max(end - from, 0), 0)
+  const pace = new Pace(context, order.rate)
+  const failover = new Failover(context)
+  const rows: Row[] = []
+  const skipped: Place[] = []
+  // a low rate stays even: at most a tenth of a second's messages are moved together
+  const count = Math.min(Math.ceil((order.rate ?? Number.POSITIVE_INFINITY) / 10), BATCH_COUNT)
+  let done = 0
+  context.progress(0, total, `messages of ${order.topic}`)
+  const targets = new Map(backlogs.filter(({ from, end }) => end > from).map((each) => [each.address, each]))
+  const queueCounts = new Map<string, number | undefined>()
+  for (const backlog of targets.values())
+    queueCounts.set(
+      backlog.queue.brokerName,
+      await failover.run(backlog, () => prepareTarget(context, order, backlog)),
+    )
+  // Kafka's producers keep each key on one broker
+  const keepsKeysTogether =
+    new Set(backlogs.map(({ queue }) => queue.brokerName)).size === 1 ||
+    (await spreadPartitionsOf(cluster, order.topic))?.isPinned === true
+  const movers = backlogs.map((backlog) => {
+    const range = { count: queueCounts.get(backlog.queue.brokerName) || order.queueCount, keepsKeysTogether }
+    return new BacklogMover(context, { ...order, range }, backlog, failover)
+  })
+  for (const mover of movers) {
+    for await (const handled of mover.moveAll(pace, count)) {
+      done += handled
+      context.progress(done, total, `messages of ${order.topic}`)
+    }
+    rows.push(mover.row)
+    pushAll(skipped, mover.skipped)
+  }
+  if (failover.hasRepeated) await mapTogether(movers, (mover) => mover.commitAgain())
+  return {
+    rows,
+    consumed: await consumedOf(context, order.group, skipped),
+    isHeld: backlogs.some(({ isHeld }) => isHeld),
+  }
+}
+
+/**
+ * Creates the target topic on the broker of a backlog, and gives the group offsets in it. Without
+ * offsets its lag would not be shown, and a consumer that starts at the end would skip the messages.
+ * @returns the number of its queues that can be written and read
+ */
+async function prepareTarget(
+  { cluster }: VerbContext,
+  { group, into, queueCount }: RescueOrder,
+  { address, queue: { brokerName } }: Backlog,
+): Promise<number> {
+  const known = await cluster.topicConfig(address, into)
+  if (!known) await cluster.client.admin.createTopic({ topic: into, queueCount, brokerName })
+  const queueIds = Array.from({ length: known?.readQueueNums ?? queueCount }, (_, queueId) => queueId)
+  await mapTogether(queueIds, async (queueId) => {
+    const fields = { consumerGroup: group, topic: into, queueId, lo: false }
+    try {
+      await cluster.broker(address, RequestCode.QUERY_CONSUMER_OFFSET, {
+        ...fields,
+        setZeroIfNotFound: false,
+      })
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.responseCode !== ResponseCode.QUERY_NOT_FOUND) throw error
+      await cluster.broker(address, RequestCode.UPDATE_CONSUMER_OFFSET, { ...fields, commitOffset: 0 })
+    }
+  })
+  return known ? Math.min(known.writeQueueNums, known.readQueueNums) : queueCount
+}
+
+/** Counts how many of these messages the group has consumed. */
+async function consumedOf(
+  { cluster }: VerbContext,
+  group: string,
+  places: readonly Place[],
+): Promise<number> {
+  const committed = new Map<string, number>()
+  let consumed = 0
+  for (const { queue, queueOffset } of places) {
+    const key = messageQueueKey(queue)
+    const offset = committed.get(key) ?? (await cluster.client.admin.committedOffset(group, queue)) ?? 0
+    committed.set(key, offset)
+    if (queueOffset < offset) consumed++
+  }
+  return consumed
+}
+
+/** Whether a policy can hide single messages of a topic. */
+function mayHide(topic: string): boolean {
+  return groupOfTopic(topic) !== undefined || isSystemTopic(topic)
+}
+
+/**
+ * Reads up to the next message that may be hidden from this user. The group would lose it with a commit behind it.
+ * @throws ClientError refused if that message is the first
+ */
+async function nextToMove(reader: QueueReader, countMax: number): Promise<MessageExt[]> {
+  const { offset, queue } = reader
+  const messages = await reader.next(countMax)
+  if (!mayHide(queue.topic) || reader.offset === offset) return messages
+  const beforeGap = messages.filter(({ queueOffset }, at) => queueOffset === offset + at)
+  reader.offset = offset + beforeGap.length
+  if (beforeGap.length > 0) return beforeGap
+  throw new ClientError(
+    'refused',
+    `The message at offset ${offset} in queue ${queue.queueId} of ${queue.topic} cannot be read. ` +
+      'If a policy denies its original topic, run the rescue as another user. If it is damaged, skip it with ternmq offset reset.',
+  )
+}
+
+const WITHOUT_MESSAGES: readonly (number | undefined)[] = [
+  ResponseCode.PULL_OFFSET_MOVED,
+  ResponseCode.PULL_NOT_FOUND,
+  ResponseCode.PULL_RETRY_IMMEDIATELY,
+]
+
+/** An order with the queues that its target has on one broker. */
+type MoverOrder = RescueOrder & { readonly range: QueueRange }
+
+/** Moves the unread messages of one queue. */
+class BacklogMover {
+  /** Positions of messages that an earlier run has moved. */
+  readonly skipped: Place[] = []
+  readonly #context: VerbContext
+  readonly #order: MoverOrder
+  readonly #backlog: Backlog
+  readonly #reader: QueueReader
+  readonly #failover: Failover
+  /** Offsets of the current batch that were sent, and those that are completed. */
+  readonly #sent = new Set<number>()
+  readonly #handled = new Set<number>()
+  #committed: number | undefined
+  /**
+   * Whether an earlier run may have moved the next messages: the group was reset since then, or the
+   * commit after them failed.
+   */
+  #mayBeCopied = true
+  #moved = 0
+  #isAtEnd = false
+
+  constructor(context: VerbContext, order: MoverOrder, backlog: Backlog, failover: Failover) {
+    this.#failover = failover
+    this.#context = context
+    this.#order = order
+    this.#backlog = backlog
+    const { queue, address, from } = backlog
+    this.#reader = new QueueReader(context.cluster, address, { queue, offset: from })
+  }
+
+  get row(): Row {
+    const { queue, from } = this.#backlog
+    const { brokerName, queueId } = queue
+    return {
+      broker: brokerName,
+      queue: queueId,
+      from,
+      to: Math.max(Math.min(this.#reader.offset, this.#backlog.end), from),
+      moved: this.#moved,
+      skipped: this.skipped.length,
+    }
+  }
+
+  /** Moves the messages in parts, until the user interrupts it. Yields the number of messages of each. */
+  async *moveAll(pace: Pace, countMax: number): AsyncGenerator<number> {
+    const { signal } = this.#context
+    const { from, end } = this.#backlog
+    if (end > from && !signal.aborted) await this.#failover.run(this.#reader, () => this.#acceptReset())
+    while (!this.#isAtEnd && this.#reader.offset < end) {
+      await pace.step(Math.min(countMax, end - this.#reader.offset))
+      if (signal.aborted) return
+      const before = this.#reader.offset
+      this.#sent.clear()
+      this.#handled.clear()
+      const handled = await this.#failover.run(this.#reader, () =>
+        this.#moveNext(countMax).catch((error: unknown) => {
+          this.#reader.offset = before
+          throw error
+        }),
+      )
+      if (handled !== undefined) yield handled
+    }
+  }
+
+  /** A broker that has crashed, or its successor, may lack the last commit. */
+  async commitAgain(): Promise<void> {
+    const { admin } = this.#context.cluster.client
+    const offset = this.#committed
+    if (offset === undefined) return
+    await this.#failover.run(this.#reader, async () => {
+      const known = await admin.committedOffset(this.#order.group, this.#backlog.queue)
+      if ((known ?? 0) < offset) await this.#commit(offset)
+    })
+  }
+
+  /**
+   * Sends a pull for the group. After an offset reset, a broker ignores all commits until the
+   * group's next pull.
+   */
+  async #acceptReset(): Promise<void> {
+    const { queue, from } = this.#backlog
+    // the group's pull would postpone a hidden retry, which the group would then get twice
+    if (mayHide(queue.topic))
+      await nextToMove(
+        new QueueReader(this.#context.cluster, this.#reader.address, { queue, offset: from }),
+        1,
+      )
+    try {
+      await this.#context.cluster.broker(this.#reader.address, RequestCode.PULL_MESSAGE, {
+        consumerGroup: this.#order.group,
+        topic: queue.topic,
+        queueId: queue.queueId,
+        queueOffset: from,
+        maxMsgNums: 1,
+        sysFlag: PullSysFlag.SUBSCRIPTION,
+        commitOffset: 0,
+        suspendTimeoutMillis: 0,
+        subscription: '*',
+        subVersion: 0,
+        expressionType: 'TAG',
+        lo: false,
+      })
+    } catch (error) {
+      const code = error instanceof ClientError ? error.responseCode : undefined
+      if (!WITHOUT_MESSAGES.includes(code)) throw error
+    }
+  }
+
+  /** @returns number of messages of the queue that were handled */
+  async #moveNext(countMax: number): Promise<number> {
+    const before = this.#reader.offset
+    const messages = (await nextToMove(this.#reader, countMax)).filter(
+      ({ queueOffset }) => queueOffset < this.#backlog.end,
+    )
+    const last = messages.at(-1)
+    if (!last) {
+      this.#isAtEnd = true
+      return this.#backlog.end - before
+    }
+    const own = await ownAmong(this.#context.cluster, this.#order.group, this.#reader, messages)
+    await this.#moveTogether(own)
+    await this.#commit(last.queueOffset + 1)
+    if (this.#committed === undefined) await this.#checkCommitted(last.queueOffset + 1)
+    this.#committed = last.queueOffset + 1
+    // a run that was killed may have moved any of the messages of a whole batch
+    const isNearStart = last.queueOffset + 1 < this.#backlog.from + BATCH_COUNT
+    if (own.length > 0) this.#mayBeCopied = isNearStart || this.#handled.size > this.#sent.size
+    return last.queueOffset + 1 - before
+  }
+
+  /** Messages with keys are moved one by one into each queue, to keep their order. */
+  async #moveTogether(messages: readonly MessageExt[]): Promise<void> {
+    const { partitioning, range } = this.#order
+    const lanes = new Map<number | MessageExt, { queueId: number; waiting: MessageExt[] }>()
+    for (const message of messages) {
+      const chosen = await partitioning.indexOf(storedOf(message), () => range)
+      const lane = lanes.get(chosen ?? message) ?? {
+        queueId: chosen ?? message.queueOffset % range.count,
+        waiting: [],
+      }
+      lane.waiting.push(message)
+      lanes.set(chosen ?? message, lane)
+    }
+    await mapTogether([...lanes.values()], async ({ queueId, waiting }) => {
+      for (const message of waiting) await this.#move(message, queueId)
+    })
+  }
+
+  async #move(message: MessageExt, queueId: number): Promise<void> {
+    const { cluster } = this.#context
+    const { into } = this.#order
+    const offset = message.queueOffset
+    if (this.#handled.has(offset)) return
+    const where = { address: this.#reader.address, topic: into }
+    const wasSent = this.#sent.has(offset)
+    const copy = this.#mayBeCopied || wasSent ? await copyOf(cluster, message, where) : undefined
+    if (copy && !wasSent) {
+      this.#handled.add(offset)
+      const { queueId, queueOffset } = copy
+      const { brokerName } = this.#backlog.queue
+      this.skipped.push({ queue: { topic: into, brokerName, queueId }, queueOffset })
+      return
+    }
+    this.#sent.add(offset)
+    if (!copy) await resend(cluster, message, { ...where, queueId, drop: [] })
+    this.#handled.add(offset)
+    this.#moved++
+  }
+
+  /**
+   * @throws ClientError when the broker has ignored the commit, as the group would consume
+   *   everything twice
+   */
+  async #checkCommitted(offset: number): Promise<void> {
+    const { group, topic } = this.#order
+    const committed = await this.#context.cluster.client.admin.committedOffset(group, this.#backlog.queue)
+    if (committed === offset || ((committed ?? 0) > offset && (await this.#isEmpty(offset, committed ?? 0))))
+      return
+    throw new ClientError(
+      'refused',
+      `the offset of ${group} in queue ${this.#backlog.queue.queueId} of ${topic} is ${committed ?? 'unknown'} instead of ${offset}: ` +
+        'another program changes it. Stop that program, and run this command again. Messages that were moved are skipped',
+    )
+  }
+
+  /** Brokers report an offset after the markers and aborted records of Kafka producers that follow it. */
+  async #isEmpty(offset: number, end: number): Promise<boolean> {
+    const { address, queue } = this.#reader
+    const [next] = await new QueueReader(this.#context.cluster, address, { queue, offset }).next(1)
+    return next === undefined || next.queueOffset >= end
+  }
+
+  async #commit(offset: number): Promise<void> {
+    const { queue, address } = this.#reader
+    await this.#context.cluster.broker(address, RequestCode.UPDATE_CONSUMER_OFFSET, {
+      consumerGroup: this.#order.group,
+      topic: queue.topic,
+      queueId: queue.queueId,
+      commitOffset: offset,
+      lo: false,
+    })
+  }
+}

@@ -1,0 +1,80 @@
+import { ClientError } from '../../../client/client-error.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { MessageExt } from '../../../protocol/message/message-codec.ts'
+import { PropertyName } from '../../../protocol/message/message-properties.ts'
+import { retryTopicOf } from '../../../protocol/model/names.ts'
+import { retryTopicsOf } from '../../../protocol/model/retry-owner.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { isOutage } from '../../cluster/failover.ts'
+import { copyOf } from './resend.ts'
+
+/**
+ * Where dead letters are sent: `retry` is only their group, `origin` the topic they came from, with all its
+ * groups.
+ */
+export const redriveTargets = ['retry', 'origin'] as const
+
+export type RedriveTarget = (typeof redriveTargets)[number]
+
+/** The first topic of a dead letter; undefined if the message does not contain it. */
+export function originTopicOf({ properties }: MessageExt): string | undefined {
+  return properties.get(PropertyName.RETRY_TOPIC) ?? properties.get(PropertyName.DLQ_ORIGIN_TOPIC)
+}
+
+/** Undefined if the dead letter cannot be sent there. */
+export function targetTopicOf(message: MessageExt, group: string, target: RedriveTarget): string | undefined {
+  return target === 'retry' ? retryTopicOf(group) : originTopicOf(message)
+}
+
+/** Finds the copies of a group's dead letters. It may miss those that are sent after its first call. */
+export class RedrivenCopies {
+  readonly #cluster: Cluster
+  readonly #group: string
+  /** By address and first topic. */
+  readonly #popTopics = new Map<string, Promise<string[]>>()
+
+  constructor(cluster: Cluster, group: string) {
+    this.#cluster = cluster
+    this.#group = group
+  }
+
+  /** Whether a dead letter was sent to a target before. */
+  async has(
+    { address, message }: { readonly address: string; readonly message: MessageExt },
+    target: RedriveTarget,
+  ): Promise<boolean> {
+    const [group, origin] = [this.#group, originTopicOf(message)]
+    const topic = targetTopicOf(message, group, target)
+    if (topic !== undefined && (await copyOf(this.#cluster, message, { address, topic }))) return true
+    if (target === 'origin' || origin === undefined) return false
+    for (const name of await this.#popTopicsOf(address, origin))
+      if (await copyOf(this.#cluster, message, { address, topic: name, group })) return true
+    return false
+  }
+
+  /** The retry topics for pops that have messages. A TernMQ broker stores the copies there if the group pops. */
+  #popTopicsOf(address: string, origin: string): Promise<string[]> {
+    const key = `${address} ${origin}`
+    const names = retryTopicsOf({ group: this.#group, topic: origin })
+    const found =
+      this.#popTopics.get(key) ??
+      Promise.all(names.map((name) => this.#isUsed(address, name))).then((used) =>
+        names.filter((_, at) => used[at]),
+      )
+    this.#popTopics.set(key, found)
+    return found
+  }
+
+  async #isUsed(address: string, topic: string): Promise<boolean> {
+    try {
+      const fields = { topic, queueId: 0, consumerGroup: this.#group }
+      return (
+        Number((await this.#cluster.broker(address, RequestCode.GET_MAX_OFFSET, fields)).extFields.offset) > 0
+      )
+    } catch (error) {
+      // a redrive for a group that pulls needs no right to these topics
+      if (error instanceof ClientError && error.responseCode !== undefined && !isOutage(error)) return false
+      throw error
+    }
+  }
+}

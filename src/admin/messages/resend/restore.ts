@@ -1,0 +1,308 @@
+import { messageOf } from '../../../base/errors.ts'
+import { ClientError } from '../../../client/client-error.ts'
+import { DLQ_CAUSE, DLQ_REASON } from '../../../protocol/message/dead-letter-reason.ts'
+import type { MessageExt } from '../../../protocol/message/message-codec.ts'
+import { PropertyName } from '../../../protocol/message/message-properties.ts'
+import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
+import { PropertyScan } from '../../../protocol/message/property-scan.ts'
+import { MessageSysFlag } from '../../../protocol/message/sys-flag.ts'
+import {
+  isDlqTopic,
+  isSystemTopic,
+  popRetryTopicOf,
+  popRetryTopicV2Of,
+  retryTopicOf,
+  SystemTopic,
+} from '../../../protocol/model/names.ts'
+import type { SetAsideMessage } from '../../store-tool.ts'
+import type { VerbContext } from '../../verb.ts'
+import { popOwnerOf } from './pop-owner.ts'
+import { isCopyOf, Pace, resend, withSameKey } from './resend.ts'
+
+/** Topic and queue to restore a message to. */
+interface Target {
+  readonly topic: string
+  readonly queueId: number
+  /** Property for the delay of a delayed message: its delivery time, or its delay level. */
+  readonly delay?: readonly [name: string, value: string]
+}
+
+/** The indexes of the messages of each open transaction in a queue, by producer id. */
+type OpenIndexes = Map<number, number[]>
+
+/** Results for one topic. */
+export interface RestoreCounts {
+  readonly topic: string
+  messages: number
+  firstStoredMs: number
+  lastStoredMs: number
+  restored: number
+  /** Skipped, as the topic already has them. */
+  skipped: number
+  failed: number
+  /** Whether the brokers do not have the topic: then another run would fail too. */
+  isMissing: boolean
+}
+
+/**
+ * Log offsets of delayed messages that were already delivered: their copies refer to them, and are set
+ * aside too.
+ */
+export function deliveredIn(messages: Iterable<SetAsideMessage>): ReadonlySet<number> {
+  const delivered = new Set<number>()
+  for (const { message } of messages)
+    if (message.preparedTransactionOffset > 0) delivered.add(message.preparedTransactionOffset - 1)
+  return delivered
+}
+
+/** Leaves out the markers of Kafka transactions, and the records that no marker commits. It reads the messages twice. */
+export function* committedOnly(
+  { warn }: Pick<VerbContext, 'warn'>,
+  read: () => Iterable<SetAsideMessage>,
+): Generator<SetAsideMessage> {
+  const { committedCount, uncommitted, unendedCount } = transactionsIn(read())
+  if (committedCount > 0)
+    warn(
+      `Kafka transactions have written ${committedCount} of these messages. They are restored as plain messages, and a transaction that began before the cut only in part`,
+    )
+  if (unendedCount > 0)
+    warn(`Left out ${unendedCount} messages of Kafka transactions whose end is not in these files`)
+  let index = 0
+  for (const each of read()) if (!uncommitted.has(index++)) yield each
+}
+
+/** `uncommitted` has indexes, because two cuts can have the same offsets. */
+function transactionsIn(messages: Iterable<SetAsideMessage>): {
+  committedCount: number
+  unendedCount: number
+  uncommitted: ReadonlySet<number>
+} {
+  const uncommitted = new Set<number>()
+  const queues = new Map<string, { next: number; open: OpenIndexes }>()
+  const [mark, properties] = [new ProducerMark(), new PropertyScan()]
+  let [index, markedCount, unendedCount] = [-1, 0, 0]
+  for (const { isCommitted, message } of messages) {
+    const { propertiesBytes } = message
+    const open = openBefore(message, queues)
+    index++
+    properties.read(propertiesBytes, 0, propertiesBytes.length)
+    if (!mark.read(properties) || mark.kind === 'plain') continue
+    markedCount++
+    if (isCommitted && !mark.isMarker) continue
+    uncommitted.add(index)
+    const ended = endedBy(mark, index, open)
+    unendedCount += Number(!mark.isMarker) - ended.length
+    if (mark.kind === 'commit') for (const each of ended) uncommitted.delete(each)
+  }
+  return { committedCount: markedCount - uncommitted.size, unendedCount, uncommitted }
+}
+
+/** A gap in a queue can have had an abort, so the transactions before it never end. */
+function openBefore(
+  { queueId, queueOffset, topic }: MessageExt,
+  queues: Map<string, { next: number; open: OpenIndexes }>,
+): OpenIndexes {
+  const key = `${topic} ${queueId}`
+  const queue = queues.get(key)
+  const open = queue?.next === queueOffset ? queue.open : new Map<number, number[]>()
+  queues.set(key, { next: queueOffset + 1, open })
+  return open
+}
+
+/** Updates the open transactions with a marked message. Returns the indexes of the messages that it commits or aborts. */
+function endedBy(mark: ProducerMark, index: number, open: OpenIndexes): readonly number[] {
+  const indexes = open.get(mark.producerId) ?? []
+  if (mark.isMarker) {
+    open.delete(mark.producerId)
+    return indexes
+  }
+  indexes.push(index)
+  open.set(mark.producerId, indexes)
+  return []
+}
+
+/**
+ * Sends messages that were set aside as new messages to their former queues. Those that the topic
+ * already has are skipped. Progress is saved after each message, so that the next run continues
+ * there.
+ * @param how `isPreview`: only counts
+ */
+export async function restore(
+  context: VerbContext,
+  messages: Iterable<SetAsideMessage>,
+  how: {
+    readonly isPreview: boolean
+    readonly topic: string | undefined
+    readonly rate: number | undefined
+    /** See `deliveredIn`. */
+    readonly delivered: ReadonlySet<number>
+  },
+): Promise<RestoreCounts[]> {
+  const byTopic = new Map<string, RestoreCounts>()
+  const pace = new Pace(context, how.rate)
+  let hasFailed = false
+  for (const { message, restored } of messages) {
+    if (context.signal.aborted) break
+    const target = targetOf(message, how.delivered)
+    if (!target || (how.topic !== undefined && how.topic !== target.topic)) continue
+    const counts = countsOf(byTopic, target.topic, message)
+    if (how.isPreview) continue
+    // with a selected topic, or after a failure, earlier messages are still missing
+    const isNoted = how.topic === undefined && !hasFailed
+    try {
+      counts[await restoreOne(context, message, { target, pace, isNoted })]++
+      if (isNoted) restored()
+    } catch (error) {
+      hasFailed = true
+      counts.failed++
+      counts.isMissing ||= isMissingTopic(error)
+      const id = message.properties.get(PropertyName.UNIQ_KEY) ?? String(message.commitLogOffset)
+      const text = `Could not send ${id} to ${target.topic}: ${messageOf(error)}`
+      context.print({ id, topic: target.topic, error: messageOf(error) }, text)
+    }
+  }
+  return [...byTopic.values()]
+}
+
+function isMissingTopic(error: unknown): boolean {
+  return error instanceof ClientError && error.code === 'topicNotExist'
+}
+
+/** @throws ClientError when the message cannot be sent, or might be sent twice */
+async function restoreOne(
+  context: VerbContext,
+  message: MessageExt,
+  { target, pace, isNoted }: { target: Target; pace: Pace; isNoted: boolean },
+): Promise<'restored' | 'skipped'> {
+  if (!isNoted && !message.properties.has(PropertyName.UNIQ_KEY))
+    throw new ClientError(
+      'notSupported',
+      'the message has no unique id, so all messages before it must be sent first',
+    )
+  const owner = await popOwnerOf(message, (topic) => exists(context, topic))
+  const address = await addressOf(context, owner?.topic ?? target.topic, message)
+  // a delayed message waits in a topic of the broker until it is due
+  const topics = target.delay ? [target.topic, message.topic] : [target.topic]
+  if (owner)
+    for (const nameOf of [retryTopicOf, popRetryTopicOf, popRetryTopicV2Of])
+      topics.push(nameOf(owner.group, owner.topic))
+  for (const topic of new Set(topics))
+    if (await isThere(context, message, { address, topic })) return 'skipped'
+  await pace.step()
+  if (owner) {
+    // as in a redrive: a send to the retry topic of pops would belong to the group with that whole name
+    const popTime = message.properties.get(PropertyName.FIRST_POP_TIME) ?? String(message.storeTimestamp)
+    await resend(context.cluster, message, {
+      ...{ address, topic: retryTopicOf(owner.group), queueId: -1, drop: [PropertyName.RETRY_TOPIC] },
+      set: [
+        [PropertyName.RETRY_TOPIC, owner.topic],
+        [PropertyName.FIRST_POP_TIME, popTime],
+      ],
+    })
+  } else await send(context, message, { ...target, address })
+  return 'restored'
+}
+
+async function exists({ cluster }: VerbContext, topic: string): Promise<boolean> {
+  try {
+    return (await cluster.mastersOf(topic)).length > 0
+  } catch (error) {
+    if (!isMissingTopic(error)) throw error
+    return false
+  }
+}
+
+function countsOf(
+  byTopic: Map<string, RestoreCounts>,
+  topic: string,
+  { storeTimestamp }: MessageExt,
+): RestoreCounts {
+  const counts = byTopic.get(topic) ?? {
+    topic,
+    messages: 0,
+    firstStoredMs: storeTimestamp,
+    lastStoredMs: storeTimestamp,
+    restored: 0,
+    skipped: 0,
+    failed: 0,
+    isMissing: false,
+  }
+  byTopic.set(topic, counts)
+  counts.messages++
+  counts.lastStoredMs = storeTimestamp
+  return counts
+}
+
+/**
+ * @returns undefined for system messages, delayed ones that were delivered, and transactions without
+ *   an end
+ */
+function targetOf(
+  { commitLogOffset, properties, queueId, sysFlag, topic }: MessageExt,
+  delivered: ReadonlySet<number>,
+): Target | undefined {
+  const transaction = sysFlag & MessageSysFlag.TRANSACTION_MASK
+  const hasEnded = transaction === 0 || transaction === MessageSysFlag.TRANSACTION_COMMIT
+  if (topic === SystemTopic.SCHEDULE || topic === SystemTopic.TIMER) {
+    const realTopic = properties.get(PropertyName.REAL_TOPIC)
+    if (realTopic === undefined || delivered.has(commitLogOffset)) return undefined
+    const outMs = properties.get(PropertyName.TIMER_OUT_MS)
+    // TIMER_OUT_MS is one second before the second in which the message is due
+    const dueMs = properties.get(PropertyName.TIMER_DELIVER_MS) ?? String(Number(outMs) + 1000)
+    return {
+      topic: realTopic,
+      queueId: Number(properties.get(PropertyName.REAL_QID) ?? -1),
+      delay:
+        topic === SystemTopic.TIMER && outMs !== undefined
+          ? [PropertyName.TIMER_DELIVER_MS, dueMs]
+          : [PropertyName.DELAY, String(queueId + 1)],
+    }
+  }
+  return hasEnded && !isSystemTopic(topic) && !topic.startsWith('rmq_sys_') ? { topic, queueId } : undefined
+}
+
+/** Address of the broker that had the message, or of another broker of the topic. */
+async function addressOf(
+  { cluster }: VerbContext,
+  topic: string,
+  { storeHost }: MessageExt,
+): Promise<string> {
+  const masters = await cluster.mastersOf(topic)
+  const own = masters.find(({ address }) => address === `${storeHost.ip}:${storeHost.port}`)
+  const address = (own ?? masters[0])?.address
+  if (address === undefined) throw new ClientError('topicNotExist', `no broker has topic ${topic}`)
+  return address
+}
+
+async function send(
+  { clock, cluster }: VerbContext,
+  message: MessageExt,
+  { address, delay, queueId, topic }: Target & { address: string },
+): Promise<void> {
+  const isOver = delay?.[0] === PropertyName.TIMER_DELIVER_MS && Number(delay[1]) <= clock.nowMs()
+  const set = delay && !isOver ? [delay] : []
+  if (isDlqTopic(topic))
+    for (const pair of message.properties) if (pair[0] === DLQ_CAUSE || pair[0] === DLQ_REASON) set.push(pair)
+  await resend(cluster, message, { address, topic, queueId, drop: [], set })
+}
+
+/**
+ * Whether the topic already has the message: its producer may have sent it again, or an earlier run
+ * has. An earlier retry of the message does not count.
+ */
+async function isThere(
+  { cluster }: VerbContext,
+  message: MessageExt,
+  place: { address: string; topic: string },
+): Promise<boolean> {
+  // an offset id proves nothing: after a cut, another message gets the same one
+  if (!message.properties.has(PropertyName.UNIQ_KEY)) return false
+  const found = await withSameKey(cluster, message, place)
+  // the original record may still be in the log, although no queue refers to it. Another master can
+  // have stored the same message at the same offset
+  const there = found.filter(
+    ({ commitLogOffset, storeTimestamp }) =>
+      commitLogOffset !== message.commitLogOffset || storeTimestamp !== message.storeTimestamp,
+  )
+  return there.some((each) => isCopyOf(each, message) || each.reconsumeTimes >= message.reconsumeTimes)
+}

@@ -1,0 +1,199 @@
+import { tableText } from '../../output/table-text.ts'
+import { done, JsonOnly, type Output, type Row, table } from '../../verb.ts'
+import type { Capacity, Question } from './capacity.ts'
+import { DAY_S, DISK_SHARE, type Resource } from './sizing.ts'
+import type { SendFigures } from './trial-load.ts'
+
+/** Other programs that use more of the CPU change the result. */
+const BUSY_SHARE_MAX = 0.25
+
+const RESOURCES: Readonly<Record<Resource, string>> = {
+  cpu: 'CPU',
+  diskSpace: 'disk space',
+  diskSpeed: 'disk speed',
+  network: 'network',
+}
+
+const NETWORK_SOURCES: Readonly<Record<Capacity['networkFrom'], string>> = {
+  option: 'from --network-mbit',
+  link: 'as the interface states',
+  assumed: 'assumed: set --network-mbit',
+  loopback: 'no more than on loopback',
+}
+
+/** The measurements, the calculation and the answer. JSON has the figures without rounding. */
+export function capacityReport(capacity: Capacity): Output {
+  const parts = [machineLines, tableLines, loadLines, calculationLines, answerLines]
+  const lines = parts.flatMap((part, index) => [...(index > 0 ? [''] : []), ...part(capacity)])
+  const fields = Object.entries(capacity).map(([name, value]) => [name, new JsonOnly(value)])
+  return done(lines, Object.fromEntries(fields))
+}
+
+function machineLines({ disk, facts, loopbackBytesPerS }: Capacity): string[] {
+  const { cores, dir, diskBytes, isDiskInMemory, link, memoryBytes } = facts
+  const stated = link ? `${link.name} has ${figure(link.mbit)} Mbit/s` : 'no interface states its speed'
+  return [
+    'This machine',
+    `  CPU      ${amount(cores, 'core')}, ${bytesText(memoryBytes)} of memory`,
+    `  disk     ${bytesText(diskBytes)} in ${dir}; writes ${bytesText(disk.writeBytesPerS)}/s; ${figure(disk.syncsPerS)} syncs/s`,
+    ...(isDiskInMemory
+      ? ['           This folder is in memory. Choose one on the disk of the store with --dir.']
+      : []),
+    `  network  ${mbitText(loopbackBytesPerS)} on loopback; ${stated}`,
+  ]
+}
+
+function tableLines({ question, table: rows }: Capacity): string[] {
+  return [`Sends to a single broker with ${question.flushDiskType}`, ...sendLines(rows)]
+}
+
+function loadLines({ cost, load, question }: Capacity): string[] {
+  const shape = shapeText(question, 1).replace(/^1 /, 'a ')
+  return [
+    `Your messages, sent to ${shape} on this machine`,
+    ...sendLines([load]),
+    `  Reading a message costs ${figure(cost.readUs)} us. The broker had ${bytesText(load.residentBytes)} of memory.`,
+  ]
+}
+
+function sendLines(all: readonly SendFigures[]): string[] {
+  return linesOf(
+    all.map(({ cpuUs, messagesPerS, p50Ms, p99Ms, producers, size }) => ({
+      size: bytesText(size),
+      producers,
+      'messages/s': Math.round(messagesPerS),
+      'MiB/s': rounded((messagesPerS * size) / 1024 ** 2),
+      'p50 ms': rounded(p50Ms),
+      'p99 ms': rounded(p99Ms),
+      'CPU us': rounded(cpuUs),
+    })),
+  )
+}
+
+function calculationLines({ cost, networkFrom, question, sizing, supply }: Capacity): string[] {
+  const { days, groups, loadShare, peakRate, rate, size } = question
+  const { copiesOut, limits, storedBytes } = sizing
+  const [peak, share] = [`${whole(peakRate)}/s`, `${Math.round(loadShare * 100)} %`]
+  const perSecond = (bytes: number): string => `${bytesText(bytes)}/s`
+  const steps = (resource: Resource, text: (value: number) => string, from: readonly string[]): string[] => {
+    const { machines, needed, perMachine } = limits[resource]
+    return [
+      `  ${RESOURCES[resource].padEnd(10)}  needed       ${from[0]} = ${text(needed)}`,
+      `              per machine  ${from[1]} = ${text(perMachine)}`,
+      `              machines     ${(Math.ceil(machines * 100) / 100).toFixed(2)}`,
+    ]
+  }
+  const atPeak = peakRate === rate ? '' : ` (peak ${whole(peakRate)})`
+  return [
+    `Calculation for ${whole(rate)} messages/s${atPeak} of ${bytesText(size)}, kept for ${amount(days, 'day')}, read by ${amount(groups, 'group')}`,
+    ...steps('cpu', (cores) => amount(cores, 'core'), [
+      `${peak} x (${figure(cost.sendUs)} us + ${groups} x ${figure(cost.readUs)} us)`,
+      `${amount(supply.cores, 'core')} x ${share}`,
+    ]),
+    ...steps('diskSpace', bytesText, [
+      `${whole(rate)}/s x ${whole(Math.round(DAY_S * days))} s x ${whole(storedBytes)} B`,
+      `${bytesText(supply.diskBytes)} x ${DISK_SHARE * 100} %`,
+    ]),
+    ...steps('diskSpeed', perSecond, [
+      `${peak} x ${whole(storedBytes)} B`,
+      `${perSecond(supply.writeBytesPerS)} x ${share}`,
+    ]),
+    ...steps('network', mbitText, [
+      `${peak} x ${whole(cost.recordBytes)} B x ${copiesOut}`,
+      `${mbitText(supply.networkBytesPerS)} (${NETWORK_SOURCES[networkFrom]}) x ${share}`,
+    ]),
+    `  The highest number, rounded up, times the replicas: ${whole(sizing.sets)} x ${question.replicas} = ${amount(sizing.machines, 'machine')}`,
+  ]
+}
+
+function answerLines(capacity: Capacity): string[] {
+  const { question, sizing } = capacity
+  const { brokers, limits, machines, sets, shards, tightest } = sizing
+  const shape = question.replicas === 1 ? '' : `: ${shapeText(question, sets * shards)}`
+  const start = shards === 1 ? '' : ` Start each machine with --shards ${shards}.`
+  return [
+    `You need ${amount(brokers, 'broker')} on ${amount(machines, 'machine')}${shape}.${start}`,
+    `The first limit is the ${RESOURCES[tightest]}. Each machine stores ${bytesText(limits.diskSpace.needed / sets)}.`,
+    ...largerDiskHint(capacity),
+    ...producersHint(capacity),
+    ...doubts(capacity),
+  ]
+}
+
+/** Disks are cheaper than machines. */
+function largerDiskHint({ question, sizing: { limits, sets } }: Capacity): string[] {
+  const fewer = Math.ceil(Math.max(limits.cpu.machines, limits.diskSpeed.machines, limits.network.machines))
+  if (fewer >= sets) return []
+  const gib = Math.ceil(limits.diskSpace.needed / fewer / DISK_SHARE / 1024 ** 3)
+  return [
+    `With disks of ${whole(gib)} GiB you need ${amount(fewer * question.replicas, 'machine')} (--disk-size ${gib}GiB).`,
+  ]
+}
+
+/** The calculation is from CPU time, so it can expect more of a broker than the trial has shown. */
+function producersHint({ load, question, sizing: { sets, shards } }: Capacity): string[] {
+  const perBroker = question.peakRate / sets / shards
+  if (load.messagesPerS >= perBroker) return []
+  return [
+    `Each broker must take ${whole(Math.round(perBroker))} messages/s, and the trial reached ${whole(Math.round(load.messagesPerS))} with ${amount(load.producers, 'producer')}.`,
+    'There, producers and brokers shared the cores, and each producer waited for each send.',
+    'Try more --producers, and confirm the result on the real cluster with ternmq bench TOPIC.',
+  ]
+}
+
+function doubts({ facts, question }: Capacity): string[] {
+  const isShort = question.warmSeconds < 2 || question.seconds < 5
+  return [
+    ...(isShort
+      ? ['So short a trial overstates the CPU time. Use the default --seconds and --warm-seconds.']
+      : []),
+    ...(facts.busyShare > BUSY_SHARE_MAX
+      ? [
+          `Other programs used ${Math.round(facts.busyShare * 100)} % of the CPU before the trial. Repeat it on a quiet machine.`,
+        ]
+      : []),
+  ]
+}
+
+function shapeText({ replicas }: Question, count: number): string {
+  if (replicas === 1) return amount(count, 'single broker')
+  return replicas === 2
+    ? `${amount(count, 'master')} with ${count === 1 ? 'a slave' : 'a slave each'}`
+    : `${amount(count, 'Raft group')} of ${replicas}`
+}
+
+function linesOf(rows: readonly Row[]): string[] {
+  const text = tableText(table(rows), { isTerminal: false, width: 0, variables: {} })
+  return text.split('\n').map((line) => `  ${line}`)
+}
+
+function amount(count: number, what: string): string {
+  return `${figure(count)} ${what}${count === 1 ? '' : 's'}`
+}
+
+function bytesText(bytes: number): string {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
+  const power = Math.min(Math.max(Math.floor(Math.log2(bytes) / 10), 0), units.length - 1)
+  return `${figure(bytes / 1024 ** power)} ${units[power]}`
+}
+
+function mbitText(bytesPerS: number): string {
+  return `${figure((bytesPerS * 8) / 1e6)} Mbit/s`
+}
+
+/** Three significant digits, or all before the point. */
+function rounded(value: number): number {
+  return value >= 100 ? Math.round(value) : Number(value.toPrecision(3))
+}
+
+function figure(value: number): string {
+  return value >= 100
+    ? whole(rounded(value))
+    : rounded(value)
+        .toFixed(10)
+        .replace(/\.?0+$/, '')
+}
+
+function whole(value: number): string {
+  return String(value).replace(/\B(?=(\d{3})+$)/g, ',')
+}

@@ -1,0 +1,130 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Host } from '../../../base/host.ts'
+import { SILENT_LOG } from '../../../base/silent-log.ts'
+import { connectAs } from '../../../client/connect.ts'
+import type { Client } from '../../../client/index.ts'
+import { Cluster, isMaster } from '../../cluster/cluster.ts'
+import type { TrialBrokers, TrialShape, Usage } from './machine.ts'
+
+const LOOPBACK = '127.0.0.1'
+
+/** How long the brokers have to become usable, and how often they are asked. */
+const READY_MS_MAX = 60_000
+const POLL_MS = 50
+
+/** The command has checked the free space, so a disk that is nearly full by its share does not matter. */
+const COMMON: Settings = {
+  listenPort: 0,
+  grpcServerMode: 'disabled',
+  autoCreateTopicEnable: true,
+  diskMaxUsedSpaceRatio: 100,
+  diskSpaceCleanForciblyRatio: 100,
+  diskSpaceWarningLevelRatio: 100,
+  // the largest body, and its properties
+  maxMessageSize: '5MiB',
+}
+
+export type Settings = Readonly<Record<string, string | number | boolean>>
+
+/** The process of a NameServer or broker. */
+export interface TrialServer {
+  readonly started: Promise<unknown>
+  /** `problem` is empty if clients can use the broker. */
+  ask(): Promise<{ readonly problem: string; readonly isLeader: boolean; readonly usage?: Usage }>
+}
+
+/** A temporary folder in which servers run. */
+export interface TrialSite {
+  start(command: 'namesrv' | 'broker', settings: Settings): TrialServer
+  freePort(address: string, planned: ReadonlySet<number>): Promise<number>
+  /** Ends the servers, and deletes the folder. */
+  remove(): Promise<void>
+}
+
+interface Trial {
+  readonly site: TrialSite
+  readonly shape: TrialShape
+  readonly signal: AbortSignal
+}
+
+/** Starts a NameServer and the brokers of a shape, each in a process. */
+export async function startTrialBrokers(host: Host, { shape, signal, site }: Trial): Promise<TrialBrokers> {
+  const clients: Client[] = []
+  const stop = async (): Promise<void> => {
+    await Promise.allSettled(clients.map((client) => client.close()))
+    await site.remove()
+  }
+  try {
+    const [namesrvPort = 0, ...peerPorts] = await freePorts(site, 1 + shape.replicas)
+    const namesrv = `${LOOPBACK}:${namesrvPort}`
+    await site.start('namesrv', { namesrvPort, storePathRootDir: 'namesrv' }).started
+    const brokers = settingsOf(shape, peerPorts).map((own, index) => {
+      const { flushDiskType } = shape
+      const place = { namesrvAddr: namesrv, storePathRootDir: `broker-${index}`, brokerName: 'trial' }
+      return site.start('broker', { ...COMMON, ...place, flushDiskType, ...own })
+    })
+    await Promise.all(brokers.map(({ started }) => started))
+    const connect = async (): Promise<Client> => {
+      const client = await connectAs(undefined, { namesrv, log: SILENT_LOG })
+      clients.push(client)
+      return client
+    }
+    const leader = await whenUsable(host, { brokers, cluster: new Cluster(await connect()), signal })
+    return { connect, stop, usage: () => usageOf(leader) }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+/** The settings in which the brokers differ. */
+function settingsOf({ replicas }: TrialShape, ports: readonly number[]): Settings[] {
+  const [haListenPort = 0] = ports
+  if (replicas === 1) return [{ haListenPort }]
+  if (replicas === 2)
+    return [
+      { brokerRole: 'SYNC_MASTER', inSyncReplicas: 2, haListenPort },
+      { brokerRole: 'SLAVE', brokerId: 1, haMasterAddress: `${LOOPBACK}:${haListenPort}` },
+    ]
+  const dLegerPeers = ports.map((port, index) => `n${index}-${LOOPBACK}:${port}`).join(';')
+  const group = { enableDLegerCommitLog: true, dLegerGroup: 'trial', dLegerPeers, raftLingerMs: 0 }
+  return ports.map((_, index) => ({ ...group, dLegerSelfId: `n${index}` }))
+}
+
+/** Waits until all brokers are ready and registered, and returns their master or leader. */
+async function whenUsable(
+  { clock }: Host,
+  { brokers, cluster, signal }: { brokers: readonly TrialServer[]; cluster: Cluster; signal: AbortSignal },
+): Promise<TrialServer> {
+  const untilMs = clock.monoMs() + READY_MS_MAX
+  for (;;) {
+    signal.throwIfAborted()
+    const states = await Promise.all(brokers.map((broker) => broker.ask()))
+    const leader = brokers[states.findIndex(({ isLeader }) => isLeader)]
+    const problem = states.find((state) => state.problem !== '')?.problem
+    const listed = await cluster.brokers()
+    // a new leader can still be listed as a follower, and then no topic has a route to it
+    if (leader && !problem && listed.length === brokers.length && listed.some(isMaster)) return leader
+    if (clock.monoMs() > untilMs)
+      throw new MqError(
+        'timeout',
+        `the brokers were not ready after ${READY_MS_MAX / 1000} s: ${problem ?? 'no leader'}`,
+      )
+    await new Promise<void>((resolve) => clock.after(POLL_MS, resolve))
+  }
+}
+
+async function usageOf(leader: TrialServer): Promise<Usage> {
+  const { isLeader, usage } = await leader.ask()
+  if (isLeader && usage) return usage
+  throw new MqError(
+    'refused',
+    'the Raft group has changed its leader. Run the command again when the machine is quiet',
+  )
+}
+
+async function freePorts(site: TrialSite, count: number): Promise<number[]> {
+  const ports = new Set<number>()
+  while (ports.size < count) ports.add(await site.freePort(LOOPBACK, ports))
+  return [...ports]
+}

@@ -1,8 +1,0 @@
-import { protocolCalls } from '../cluster/protocol-calls.ts'
-import { required } from '../option.ts'
-
-export const needs = 'Only TernMQ brokers from 0.12.0 on have MQTT sessions.'
-
-export const { addressOf: sessionsAddress, ask: askSessions, options: brokerOptions } = protocolCalls('mqtt')
-
-export const topicFilter = required('filter', "an MQTT topic name, or a filter such as 'home/+/state' or '#'")

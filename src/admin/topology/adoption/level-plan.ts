@@ -1,0 +1,120 @@
+import { groupedBy } from '../../../base/lists.ts'
+import { ClientError } from '../../../client/client-error.ts'
+import { RAISE_LEVEL } from '../../../protocol/catalogue/adoption.ts'
+import { CLUSTER, SPANNING_LEVEL } from '../../../protocol/catalogue/cluster.ts'
+import { GROUPS } from '../../../protocol/catalogue/groups.ts'
+import { KAFKA_USE_INFO, LATER_PORT_INFO } from '../../../protocol/model/port-facts.ts'
+import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
+import { type BrokerAddress, type Cluster, isMaster } from '../../cluster/cluster.ts'
+import { mapTogether } from '../../cluster/many-requests.ts'
+import { statusAt } from '../../cluster/refused-brokers.ts'
+import { extendedInfo } from '../../cluster/runtime-info.ts'
+import type { UpgradePlan } from '../replication/group-upgrade.ts'
+import type { AdoptionPlan } from './adoption-plan.ts'
+
+/** How `cluster upgrade` raises the level of a catalogue, whose groups then become one cluster to Kafka clients. */
+export interface LevelPlan {
+  /** Undefined if the level stays. */
+  readonly raise?: { readonly leader: CatalogueReader; readonly first: string | undefined } | undefined
+  readonly obstacles: readonly string[]
+  readonly notes: readonly string[]
+}
+
+interface Informed extends BrokerAddress {
+  /** Empty if it does not respond. */
+  readonly info: ReadonlyMap<string, string>
+  /** Of a master or leader, after the command. Otherwise 0. */
+  readonly level: number
+  readonly tableLevel: number
+}
+
+/** @throws ClientError */
+export async function planLevel(
+  cluster: Cluster,
+  { keeper, reader, steps }: AdoptionPlan,
+  upgrades: readonly UpgradePlan[],
+): Promise<LevelPlan> {
+  const leader = steps[0]?.leader
+  if (!leader) return { obstacles: [], notes: [] }
+  const isRaised = ((await reader?.all(CLUSTER))?.get('')?.level ?? 0) >= SPANNING_LEVEL
+  const recorded = (await reader?.all(GROUPS))?.keys() ?? []
+  const groups = new Set([keeper, ...recorded, ...steps.map((step) => step.leader.status.group)])
+  const registered = await cluster.chosen({ cluster: leader.status.clusterName })
+  const brokers = await mapTogether(
+    [...groups].flatMap((group) => registered.filter(({ brokerName }) => brokerName === group)),
+    (broker) => informed(cluster, broker, upgrades),
+  )
+  const behind = [...groups].filter(
+    (group) =>
+      !brokers.some(({ brokerName, tableLevel }) => brokerName === group && tableLevel >= SPANNING_LEVEL),
+  )
+  if (!isRaised && behind.length > 0)
+    return {
+      obstacles: [],
+      notes: [`The catalogue keeps its level until these groups run and are upgraded: ${behind.join(', ')}.`],
+    }
+  const { first, notes, obstacles } = mergeOf(brokers.filter(({ level }) => level >= SPANNING_LEVEL))
+  return {
+    obstacles,
+    notes: [...notes, ...portNotes(brokers)],
+    raise: isRaised ? undefined : { leader, first },
+  }
+}
+
+/** @throws ClientError */
+export async function raiseLevel({ raise }: LevelPlan): Promise<void> {
+  await raise?.leader.call(RAISE_LEVEL, { level: SPANNING_LEVEL, first: raise.first })
+}
+
+async function informed(
+  cluster: Cluster,
+  broker: BrokerAddress,
+  upgrades: readonly UpgradePlan[],
+): Promise<Informed> {
+  try {
+    const info = await extendedInfo(cluster, broker.address)
+    const features = isMaster(broker) && (await statusAt(cluster, broker.address))?.self.features
+    if (!features) return { ...broker, info, level: 0, tableLevel: 0 }
+    const upgrade = upgrades.find(
+      ({ brokerName, state }) => brokerName === broker.brokerName && state === 'ready',
+    )
+    const level = upgrade && !upgrade.isForTables ? upgrade.level : features.level
+    return { ...broker, info, level, tableLevel: upgrade?.level ?? features.tableLevel ?? level }
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error
+    return { ...broker, info: new Map(), level: 0, tableLevel: 0 }
+  }
+}
+
+/** The clients of only one group can keep their cluster id, their node ids and their producer ids. */
+function mergeOf(leaders: readonly Informed[]): Omit<LevelPlan, 'raise'> & { first: string | undefined } {
+  const byUse = groupedBy(leaders, ({ info }) => info.get(KAFKA_USE_INFO) ?? '')
+  const namesOf = (...uses: string[]): string[] =>
+    uses.flatMap((use) => byUse.get(use) ?? []).map(({ brokerName }) => brokerName)
+  const [first] = namesOf('member', 'busy', 'used', 'new')
+  const othersOf = (...uses: string[]): string =>
+    namesOf(...uses)
+      .filter((name) => name !== first)
+      .join(', ')
+  const [busy, used, all] = [othersOf('busy'), othersOf('used'), othersOf('used', 'new')]
+  const notes = [
+    all &&
+      `These groups enter the Kafka cluster of ${first}, whose clients must reach their Kafka ports: ${all}.`,
+    used &&
+      `The Kafka clients of ${used} get another cluster id, and share group ids and transactional ids with those of ${first}.`,
+  ]
+  const obstacle = `${busy} would merge with the Kafka cluster of ${first}. Stop the Kafka clients of ${busy}, and let their transactions end.`
+  return { first, notes: notes.filter(Boolean), obstacles: busy ? [obstacle] : [] }
+}
+
+function portNotes(brokers: readonly Informed[]): string[] {
+  const ports = brokers.flatMap(({ address, brokerName, info }) => {
+    const port = info.get(`${LATER_PORT_INFO}kafkaListenPort`)
+    if (port === undefined || info.has(KAFKA_USE_INFO)) return []
+    const advertised = info.get(`${LATER_PORT_INFO}advertisedKafkaAddress`)
+    return `${port === '0' ? 'a free one' : port}${advertised ? ` as ${advertised}` : ''} (${brokerName} at ${address})`
+  })
+  return ports.length > 0
+    ? [`Kafka clients must also reach these ports, which the upgrade opens: ${ports.join(', ')}.`]
+    : []
+}

@@ -1,0 +1,165 @@
+import { highestOf, pushAll } from '../../../base/lists.ts'
+import { RELEASE } from '../../../base/release.ts'
+import { ClientError } from '../../../client/client-error.ts'
+import { isInRoster, type ReplicationStatus } from '../../../protocol/body/replication-status.ts'
+import { type Adoption, decodeAdoptions } from '../../../protocol/body/topic-retention.ts'
+import { type Upgrade, upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { isRocketmq } from '../../../protocol/model/group-features.ts'
+import { awaitChange } from '../../cluster/awaited-change.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { statusAt } from '../../cluster/refused-brokers.ts'
+import type { BrokerAddress } from '../../cluster/servers.ts'
+import type { VerbContext } from '../../verb.ts'
+import { raftGroupOf } from './raft-groups.ts'
+import { type Registered, reportOf } from './replication-report.ts'
+
+/** What `ternmq cluster upgrade` would do with one group. */
+export interface UpgradePlan extends Upgrade {
+  readonly brokerName: string
+  readonly state: 'ready' | 'blocked' | 'current' | 'RocketMQ'
+  /** Undefined if no master or leader responds. */
+  readonly presentLevel: number | undefined
+  /** `host:port` of the master or leader. */
+  readonly address: string
+  readonly obstacles: readonly string[]
+  readonly adoptions: readonly Adoption[]
+  /** A sentence for each queue whose rules change. */
+  readonly queueChanges?: readonly string[]
+  /** Set if the upgrade ends the deletion of messages for space. */
+  readonly fullDisk?: { readonly hasDeletedEarly: boolean } | undefined
+}
+
+interface UpgradeOrder {
+  readonly ignoresAbsent: boolean
+  /** The groups whose cluster has a catalogue after the command. With a RocketMQ broker, they keep their level. */
+  readonly withCatalogue: ReadonlySet<string>
+}
+
+/** Asks the brokers for their releases, and returns a plan for each broker name. */
+export async function planUpgrades(
+  { clock, cluster }: VerbContext,
+  brokers: readonly BrokerAddress[],
+  { ignoresAbsent, withCatalogue }: UpgradeOrder,
+): Promise<UpgradePlan[]> {
+  const reports = await Promise.all(brokers.map((broker) => reportOf(cluster, clock, broker)))
+  const plans = [...new Set(reports.map(({ brokerName }) => brokerName))].map((brokerName) => ({
+    ...{ brokerName, ignoresAbsent, adoptions: [] },
+    ...planOf(
+      reports.filter((each) => each.brokerName === brokerName),
+      ignoresAbsent,
+      withCatalogue.has(brokerName),
+    ),
+  }))
+  return Promise.all(
+    plans.map((plan) => (plan.state === 'ready' || plan.state === 'current' ? checked(cluster, plan) : plan)),
+  )
+}
+
+/** Asks the master or leader whether it would accept the request of this user, and which topics would change. */
+async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan> {
+  const { address, ignoresAbsent, isForTables, level } = plan
+  const fields = { level, isForTables, ignoresAbsent, isDryRun: true, adoptsRetention: true }
+  const adoptions: Adoption[] = []
+  const queueChanges: string[] = []
+  try {
+    for (;;) {
+      const afterTopic = adoptions.at(-1)?.topic
+      const { body, extFields } = await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+        ...fields,
+        afterTopic,
+      })
+      const page = decodeAdoptions(body)
+      const { hasDeletedEarly } = extFields
+      const fullDisk = hasDeletedEarly ? { hasDeletedEarly: hasDeletedEarly === 'true' } : undefined
+      pushAll(queueChanges, JSON.parse(extFields.queueChanges ?? '[]'))
+      if (page.length === 0)
+        return { ...plan, fullDisk, queueChanges, ...(adoptions.length > 0 && { state: 'ready', adoptions }) }
+      pushAll(adoptions, page)
+    }
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error
+    return plan.state === 'current' ? plan : { ...plan, state: 'blocked', obstacles: [error.message] }
+  }
+}
+
+/**
+ * Raises the level of a group, and waits until its replicas have saved it.
+ * @throws ClientError with the reason of the group, or timeout
+ */
+export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Promise<void> {
+  const { cluster } = context
+  const { address, brokerName, ignoresAbsent, isForTables, level } = plan
+  await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+    level,
+    ignoresAbsent,
+    isForTables,
+    isDryRun: false,
+    adoptsRetention: plan.adoptions.length > 0,
+  })
+  // replicas get this level before the first data that needs it
+  if (isForTables) return
+  const isSaved = async (): Promise<boolean> => {
+    const status = await statusAt(cluster, address)
+    if (!status) return false
+    const slaves = status.slaves.filter(({ problem }) => problem === '')
+    const replicas =
+      status.raft?.members.filter(isInRoster) ??
+      (await Promise.all(slaves.map(async (slave) => (await statusAt(cluster, slave.address))?.self)))
+    return replicas.every((replica) => (replica?.features?.levelMin ?? 0) >= level)
+  }
+  await awaitChange(
+    context,
+    isSaved,
+    `${brokerName} has feature level ${level}, but not all replicas have reported it`,
+  )
+}
+
+function planOf(
+  group: readonly Registered[],
+  ignoresAbsent: boolean,
+  keepsRocketmq: boolean,
+): Omit<UpgradePlan, 'brokerName' | 'ignoresAbsent' | 'adoptions'> {
+  const releases = group.flatMap(({ status }) => status?.self.release ?? [])
+  const level = highestOf([RELEASE, ...releases].map((release) => release.level))
+  const master = group.find(({ status }) => status && status.role !== 'SLAVE')
+  const features = master?.status?.self.features
+  const plan = { level, presentLevel: features?.level, address: master?.address ?? '', obstacles: [] }
+  if (!master?.status) return { ...plan, state: 'blocked', obstacles: [withoutMaster(group)] }
+  if (releases.every(isRocketmq) || (keepsRocketmq && isRocketmq(master.status.self.release)))
+    return { ...plan, state: 'RocketMQ' }
+  if (group.every(({ status }) => !status || status.self.features?.levelMin === level))
+    return { ...plan, state: 'current' }
+  const isForTables = keepsRocketmq && releases.some(isRocketmq)
+  if (isForTables && features?.tableLevel === level) return { ...plan, isForTables, state: 'current' }
+  const relevant = group.filter(({ status }) => !(isForTables && isRocketmq(status?.self.release)))
+  const obstacles = upgradeObstacles(completed(master.status, relevant), {
+    level,
+    ignoresAbsent,
+    isForTables,
+  })
+  return { ...plan, isForTables, state: obstacles.length > 0 ? 'blocked' : 'ready', obstacles }
+}
+
+/** Adds what only the registered brokers know: a master of 0.2.0 reports no releases, and none knows all slaves. */
+function completed(master: ReplicationStatus, group: readonly Registered[]): ReplicationStatus {
+  return {
+    ...master,
+    raft: raftGroupOf(group),
+    slaves: master.slaves.map((slave) => ({
+      ...slave,
+      release: slave.release ?? group.find(({ address }) => address === slave.address)?.status?.self.release,
+    })),
+    formerReplicas: [
+      ...(master.formerReplicas ?? []),
+      ...group.filter(({ brokerId }) => brokerId > 0).map(({ address }) => address),
+    ],
+  }
+}
+
+function withoutMaster(group: readonly Registered[]): string {
+  const silent = group.find(({ failure }) => failure !== '')
+  return silent
+    ? `${silent.address} ${silent.failure}`
+    : 'none of the chosen brokers is its master or leader. See: ternmq broker replication'
+}

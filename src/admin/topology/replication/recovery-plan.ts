@@ -1,0 +1,113 @@
+import { ClientError } from '../../../client/client-error.ts'
+import type { RaftStatus, ReplicaStatus, StoreStanding } from '../../../protocol/body/replication-status.ts'
+import { majorityOf } from '../../../protocol/model/majority.ts'
+import { hasLeader } from '../../cluster/raft-leader.ts'
+
+/** A running member. */
+export interface Survivor {
+  readonly address: string
+  readonly self: ReplicaStatus
+  readonly raft: RaftStatus
+  readonly store: StoreStanding
+}
+
+export interface RecoveryPlan {
+  /** The best store first. */
+  readonly survivors: readonly Survivor[]
+  readonly chosen: Survivor
+  /** See `RecoveryOrder`. */
+  readonly keepsGroup: boolean
+  /** Members of the chosen group whose stores could not be compared. */
+  readonly lost: readonly string[]
+  /** Running members whose messages are given up: those of other groups, and those with a newer log. */
+  readonly passedOver: readonly Survivor[]
+}
+
+/**
+ * Chooses the store that continues.
+ * @param from address or name of the member that the operator has chosen
+ * @throws ClientError refused, notFound
+ */
+export function planRecovery(found: readonly Survivor[], from: string | undefined): RecoveryPlan {
+  const led = found.find(({ raft }) => hasLeader(raft))
+  if (led)
+    throw refused(
+      `${led.raft.leader} leads the group at ${led.address}, so nothing needs a recovery. To replace a lost member, start it with an empty folder. To give up that group, stop its members first`,
+    )
+  const survivors = found.toSorted(byNewestLog)
+  const filled = survivors.filter(({ self, store }) => self.logEnd > 0 || store.lastIndex > 0)
+  const chosen = from === undefined ? bestOf(filled) : named(survivors, from)
+  const isOfGroup = ({ store }: Survivor): boolean => store.groupId === chosen.store.groupId
+  const keepsGroup = hasMajority(chosen) && chosen.raft.isFenced === true && !chosen.raft.lineage?.replacedBy
+  if (from === undefined && hasMajority(chosen) && !chosen.raft.isFenced)
+    throw refused(
+      'A majority of the group runs, and should elect a leader. See: ternmq broker replication. To recover anyway, choose a store with --from',
+    )
+  const compared = [chosen, ...filled.filter(isOfGroup)].map(({ raft }) => raft.name)
+  return {
+    survivors,
+    chosen,
+    keepsGroup,
+    lost: chosen.raft.members.map(({ name }) => name).filter((name) => !compared.includes(name)),
+    passedOver: filled.filter((each) => !isOfGroup(each) || (!keepsGroup && byNewestLog(each, chosen) < 0)),
+  }
+}
+
+/** Raft's order. A deposed leader can have the longest log, and lack committed messages. */
+function byNewestLog(one: Survivor, other: Survivor): number {
+  return (
+    Number(one.self.isDiverged) - Number(other.self.isDiverged) ||
+    other.store.lastTerm - one.store.lastTerm ||
+    other.store.lastIndex - one.store.lastIndex ||
+    Number(one.store.isDamaged) - Number(other.store.isDamaged) ||
+    other.self.logEnd - one.self.logEnd
+  )
+}
+
+function bestOf(filled: readonly Survivor[]): Survivor {
+  const current = filled.filter(({ raft }) => !raft.lineage?.replacedBy)
+  const [best] = current
+  if (filled.length === 0)
+    throw refused(
+      'The running members have empty stores. Start a member that has messages, or restore a backup',
+    )
+  const stores = filled.map(storeText).join('; ')
+  if (!best || best.raft.isFenced)
+    throw refused(
+      `Another group has taken over, and may have newer messages. Start it, or choose a store with --from: ${stores}`,
+    )
+  const isComparable = ({ store }: Survivor): boolean =>
+    store.groupId === best.store.groupId && store.lastIndex > 0
+  if (current.length > 1 && !current.every(isComparable))
+    throw refused(
+      `The stores cannot be compared, because they lack a common Raft log. Choose one with --from: ${stores}`,
+    )
+  if (best.store.isDamaged && current.some(({ store }) => !store.isDamaged))
+    throw refused(`The newest store is damaged. Choose one with --from: ${stores}`)
+  return best
+}
+
+function named(survivors: readonly Survivor[], from: string): Survivor {
+  const [first, second] = survivors.filter(({ address, raft }) => address === from || raft.name === from)
+  if (first && !second) return first
+  throw new ClientError(
+    'notFound',
+    `--from must name one running member, got ${from}. These run: ${survivors.map(storeText).join('; ')}`,
+  )
+}
+
+function hasMajority({ raft }: Survivor): boolean {
+  return raft.reachableCount >= majorityOf(raft.voterCount)
+}
+
+export function storeText({ address, raft, self, store }: Survivor): string {
+  const place =
+    store.groupId === ''
+      ? 'no group'
+      : `group ${store.groupId}, term ${store.lastTerm}, entry ${store.lastIndex}`
+  return `${raft.name} at ${address} (${place}, log end ${self.logEnd}${store.isDamaged ? ', damaged' : ''})`
+}
+
+function refused(text: string): ClientError {
+  return new ClientError('refused', text)
+}

@@ -1,0 +1,219 @@
+import { messageOf } from '../../../base/errors.ts'
+import { STEPS_PER_READING } from '../../../base/work-slices.ts'
+import { formerIdsOf } from '../../../protocol/message/import-mark.ts'
+import { COPIED_FROM } from '../../../protocol/message/message-copy.ts'
+import { PropertyName } from '../../../protocol/message/message-properties.ts'
+import { PropertyScan } from '../../../protocol/message/property-scan.ts'
+import { ownOffsetOf, RecordScan } from '../../../protocol/message/record-scan.ts'
+import { dlqTopicOf, retryTopicOf } from '../../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import type { Broker } from '../../broker.ts'
+import type { Topic } from '../../tables/metadata/topic-table.ts'
+import type { QueueView } from '../../topics/view/queue-view.ts'
+import { ReportSlices } from './report-page.ts'
+
+/** Open dead letters of all groups that are kept in memory. Beyond it, their number is unknown. */
+const OPEN_MAX = 500_000
+
+/** How long a report waits for the search of copies. After that, the search continues in the background. */
+const WAIT_MS = 200
+
+/** The dead letters of one group. */
+interface Letters {
+  readonly topic: Topic
+  /** Offset of the first letter that was not looked at, by queue id. */
+  readonly ends: Map<number, number>
+  open: number
+  /** Sum of the starts of its queues when deleted letters were last removed. */
+  sweptStarts: number
+  /** Whether a search has reached the end. */
+  isSearched: boolean
+  /** Value of `#importCount` when the search has begun at the first letter. */
+  importCount: number
+  /** The search that is under way. */
+  search: Promise<void> | undefined
+}
+
+interface OpenLetter {
+  readonly letters: Letters
+  readonly queue: ConsumeQueue
+  readonly offset: number
+}
+
+/**
+ * Counts dead letters, and those that `dlq redrive` has not sent again. It looks for the copy of each letter
+ * once, in the key index. The sender reports later copies.
+ */
+export class DeadLetterCounts {
+  readonly #broker: Broker
+  readonly #letters = new WeakMap<Topic, Letters>()
+  /** Letters without a copy, by their offset in the log. */
+  readonly #open = new Map<number, OpenLetter>()
+  /** How often an import has brought copies. They do not name the places that their letters have here. */
+  #importCount = 0
+  readonly #record = new RecordScan()
+  readonly #properties = new PropertyScan()
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+    broker.sender.onCopy = (original) => this.#close(logOffsetOf(original))
+    broker.sender.onImportedCopies = () => this.#importCount++
+  }
+
+  /** @returns `open` is undefined while it is unknown */
+  async of(group: string): Promise<{ all: number; open: number | undefined }> {
+    const { store, topics } = this.#broker
+    const topic = topics.get(dlqTopicOf(group))
+    const views = topic ? this.#viewsOf(topic) : []
+    const all = views.reduce((sum, { end, start }) => sum + end - start, 0)
+    if (!topic || all === 0) return { all, open: 0 }
+    // a slave does not notice the copies that arrive
+    if (topics.isCopy || !store.index) return { all, open: undefined }
+    if (!views.every((view) => this.#canSearch(topic, view))) return { all, open: undefined }
+    const letters = this.#letters.get(topic) ?? {
+      topic,
+      ends: new Map(),
+      open: 0,
+      sweptStarts: startsOf(views),
+      isSearched: false,
+      importCount: this.#importCount,
+      search: undefined,
+    }
+    this.#letters.set(topic, letters)
+    if (!letters.search && letters.importCount !== this.#importCount) {
+      letters.ends.clear()
+      letters.isSearched = false
+      letters.importCount = this.#importCount
+    }
+    if (!letters.search && (this.#uncheckedOf(letters) > 0 || letters.sweptStarts !== startsOf(views))) {
+      letters.search = this.#search(group, letters)
+      await this.#waitFor(letters.search)
+    }
+    // new letters can arrive all the time. Only those of an unfinished first search are likely to have copies
+    const unchecked = this.#uncheckedOf(letters)
+    const isKnown = unchecked === 0 || (letters.isSearched && this.#open.size < OPEN_MAX)
+    return { all, open: isKnown ? Math.min(letters.open + unchecked, all) : undefined }
+  }
+
+  /** The key index covers no source, and each remote letter would take several requests. */
+  #canSearch(topic: Topic, view: QueueView): boolean {
+    const checkedEnd = this.#letters.get(topic)?.ends.get(view.queue.queueId) ?? 0
+    return view.isLocal(view.start) && !view.isRemote(Math.max(checkedEnd, view.start))
+  }
+
+  #viewsOf({ config, name, readQueueNums }: Topic): QueueView[] {
+    const existing = this.#broker.store.queues.finderOf(name)
+    const length = Math.max(readQueueNums, config.writeQueueNums)
+    const queues = Array.from({ length }, (_, queueId) => existing(queueId) ?? []).flat()
+    return queues.map((queue) => this.#broker.views.of(queue, 'log', 'uncommitted'))
+  }
+
+  #uncheckedOf({ ends, topic }: Letters): number {
+    return this.#viewsOf(topic).reduce(
+      (sum, { end, queue, start }) => sum + end - Math.max(ends.get(queue.queueId) ?? 0, start),
+      0,
+    )
+  }
+
+  #waitFor(search: Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#broker.host.clock.after(WAIT_MS, resolve)
+      void search.then(() => {
+        timer.cancel()
+        resolve()
+      })
+    })
+  }
+
+  async #search(group: string, letters: Letters): Promise<void> {
+    const { host, store } = this.#broker
+    const slices = new ReportSlices(this.#broker)
+    try {
+      await this.#sweep(letters, slices)
+      for (const { end, queue, start } of this.#viewsOf(letters.topic)) {
+        const { queueId } = queue
+        let offset = Math.max(letters.ends.get(queueId) ?? 0, start)
+        for (; offset < end && !letters.topic.isDeleted && this.#open.size < OPEN_MAX; offset++) {
+          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+          const entry = await store.search.entry(queue, offset)
+          if (entry) await this.#check(group, { letters, queue, offset }, entry.physicalOffset)
+          letters.ends.set(queueId, offset + 1)
+        }
+      }
+      letters.isSearched = true
+    } catch (error) {
+      if (store.isOpen) host.log.warn({ group, error: messageOf(error) }, 'could not count dead letters')
+    } finally {
+      letters.search = undefined
+    }
+  }
+
+  /** Forgets letters that have expired, or whose topic was deleted. */
+  async #sweep(asked: Letters, slices: ReportSlices): Promise<void> {
+    const { views } = this.#broker
+    const starts = startsOf(this.#viewsOf(asked.topic))
+    if (starts === asked.sweptStarts && this.#open.size < OPEN_MAX) return
+    for (const [physicalOffset, { letters, offset, queue }] of this.#open) {
+      if (slices.isDue()) await slices.pause()
+      if (letters.topic.isDeleted || offset < views.of(queue, 'log').start) this.#close(physicalOffset)
+    }
+    asked.sweptStarts = starts
+  }
+
+  async #check(group: string, letter: OpenLetter, physicalOffset: number): Promise<void> {
+    const { messages, retryOwners, store, topics } = this.#broker
+    // the dead letter counts as open now, so that a copy that arrives during the search closes it
+    if (!this.#open.has(physicalOffset)) letter.letters.open++
+    this.#open.set(physicalOffset, letter)
+    const record = await store.search.recordAt(physicalOffset)
+    const properties = record && this.#propertiesOf(record)
+    const key = properties?.optionalText(PropertyName.UNIQ_KEY)
+    if (!properties || key === undefined) return
+    const origin =
+      properties.optionalText(PropertyName.RETRY_TOPIC) ??
+      properties.optionalText(PropertyName.DLQ_ORIGIN_TOPIC)
+    const formerIds = formerIdsOf(this.#record, (name) => properties.optionalText(name))
+    // an import may store the copy before its letter
+    const times = {
+      beginMs: formerIds.length > 0 ? 0 : this.#record.storeTimestampMs,
+      endMs: Number.MAX_SAFE_INTEGER,
+    }
+    const others = origin === undefined ? [] : [origin, ...retryOwners.namesOf(group, origin)]
+    for (const topic of [retryTopicOf(group), ...others.filter((name) => topics.get(name))]) {
+      const found = await messages.byKey({
+        topic,
+        key,
+        isUniqueKey: true,
+        includesDeleted: true,
+        countMax: 0,
+        ...times,
+      })
+      const originals = found.map((each) => this.#propertiesOf(each)?.optionalText(COPIED_FROM) ?? '')
+      if (originals.some((id) => logOffsetOf(id) === physicalOffset || formerIds.includes(id)))
+        return this.#close(physicalOffset)
+    }
+  }
+
+  /** The result is valid until the next call. */
+  #propertiesOf(bytes: Buffer): PropertyScan | undefined {
+    const record = this.#record
+    if (record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
+    this.#properties.read(bytes, record.propertiesAt, record.propertiesEnd)
+    return this.#properties
+  }
+
+  #close(physicalOffset: number): void {
+    const letters = this.#open.get(physicalOffset)?.letters
+    if (letters) letters.open--
+    this.#open.delete(physicalOffset)
+  }
+}
+
+function startsOf(views: readonly QueueView[]): number {
+  return views.reduce((sum, { start }) => sum + start, 0)
+}
+
+/** Returns the log offset in an offset id: its last 16 digits. Not a number for other texts. */
+function logOffsetOf(offsetId: string | undefined): number {
+  return Number(`0x${offsetId?.slice(-16)}`)
+}

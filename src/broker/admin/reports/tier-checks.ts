@@ -1,0 +1,82 @@
+import { MqError } from '../../../base/errors.ts'
+import type { LocalHold, TierCheck } from '../../../protocol/body/tier-reports.ts'
+import { hasCopies } from '../../../protocol/model/copy-topics.ts'
+import { isSystemTopic, SystemTopic } from '../../../protocol/model/names.ts'
+import type { Broker } from '../../broker.ts'
+import { localBytesOf } from '../../retention/topic-sizes.ts'
+import { shuttingDown } from '../../shutting-down.ts'
+import { hasIgnoredFalse } from '../../tables/tier/local-topics.ts'
+
+/** Clients wait 15 s. */
+const WAIT_MS_MAX = 10_000
+const HOLDS_MAX = 10
+
+const CAUSES = new Map<string, string>([
+  [SystemTopic.TIMER, 'timer messages'],
+  [SystemTopic.SCHEDULE, 'delayed messages and retries'],
+  [SystemTopic.TRANS_HALF, 'half messages of transactions'],
+])
+
+/** Probes the bucket of a broker, and finds what cannot leave its disk. */
+export class TierChecks {
+  readonly #broker: Broker
+  /** By `isReadOnly`. Checks share them, so that a silent bucket does not collect requests. */
+  readonly #probes = new Map<boolean, Promise<string | undefined>>()
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  /** @throws MqError invalidParameter without a bucket */
+  async check(isReadOnly: boolean): Promise<TierCheck> {
+    const { policies, scope, sizes, tiering } = this.#broker
+    if (!tiering)
+      throw new MqError('invalidParameter', 'this broker has no bucket: tieredStoreUrl is not set')
+    const probe =
+      this.#probes.get(isReadOnly) ?? tiering.probe(isReadOnly).finally(() => this.#probes.delete(isReadOnly))
+    this.#probes.set(isReadOnly, probe)
+    let failure: string | undefined =
+      `the probe of ${tiering.status().url} timed out after ${WAIT_MS_MAX / 1000} s`
+    const probed = probe.then((result) => {
+      failure = result
+    })
+    await scope.sleep(WAIT_MS_MAX, Promise.all([probed, sizes.recent()]))
+    if (scope.isClosed) throw shuttingDown()
+    const holds = [...(await logHolds(this.#broker)), ...topicHolds(this.#broker)]
+    return {
+      failure,
+      holds: holds.sort((one, other) => other.bytes - one.bytes).slice(0, HOLDS_MAX),
+      localTopics: [...policies.localTopics()],
+      ignoredTopics: [...policies.topics()].filter((topic) => hasIgnoredFalse(policies.of(topic).configs)),
+    }
+  }
+}
+
+/** What keeps complete log files from being sorted. */
+async function logHolds({ producers, role, store }: Broker): Promise<LocalHold[]> {
+  const { copyRule, keeper, log } = store
+  const copiedEnd = (isUrgent: boolean): number => copyRule?.sortableEnd?.(isUrgent) ?? log.end
+  // a replica always keeps as much as its master
+  const isBehind = !role.isSlave && copiedEnd(false) < copiedEnd(true)
+  const starts = {
+    'an open transaction': keeper?.canSortUndecided ? log.end : producers.retainFrom(),
+    'a replica that is behind or absent': isBehind ? copiedEnd(false) : log.end,
+    'records that an older release has kept in the log': (await keeper?.heldFrom(true)) ?? log.end,
+  }
+  return Object.entries(starts).flatMap(([cause, start]) => {
+    const from = Math.max(start, log.minOffset)
+    return from < log.files.endOffset - log.files.fileBytes ? { cause, bytes: log.end - from } : []
+  })
+}
+
+function topicHolds({ policies, sizes, store }: Broker): LocalHold[] {
+  const rules = store.tier?.isOn ? store.keeper?.rules() : undefined
+  return [...(sizes.last?.topics ?? [])].flatMap(([topic, size]) => {
+    const bytes = localBytesOf(size)
+    if (!rules || bytes === 0 || rules.isTiered({ topic, queueId: 0 })) return []
+    const { isCompacted, isLocal } = policies.of(topic)
+    const other = isLocal || (hasCopies(topic) && !isSystemTopic(topic)) ? 'local' : 'system'
+    const kind = isCompacted ? 'compacted' : other
+    return { cause: CAUSES.get(topic) ?? `the ${kind} topic ${topic}`, bytes }
+  })
+}

@@ -1,0 +1,24 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Alert } from '../../../protocol/body/alerts.ts'
+import type { Trend, TrendRange } from '../../../protocol/body/trends.ts'
+
+export type TrendSubject =
+  | { readonly kind: 'broker' }
+  | { readonly kind: 'topic' | 'group'; readonly name: string }
+  | { readonly kind: 'queue'; readonly vhost: string; readonly name: string }
+
+/** The past figures of this process, as requests see them. `server` connects the implementation. */
+export interface Trends {
+  read(subject: TrendSubject, range: TrendRange): Promise<Trend>
+  /** The oldest first. */
+  endedAlerts(): Promise<readonly Alert[]>
+}
+
+/** @throws MqError notSupported if the process records none */
+export function trendsOf({ trends }: { readonly trends: Trends | undefined }): Trends {
+  if (trends) return trends
+  throw new MqError(
+    'notSupported',
+    'this broker keeps no history: set historyBytesMax above 0, and restart it',
+  )
+}

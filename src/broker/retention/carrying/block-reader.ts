@@ -1,0 +1,96 @@
+import { firstIndexAsync } from '../../../base/first-index.ts'
+import type { Logger } from '../../../base/host.ts'
+import { recordsIn } from '../../../protocol/message/record-scan.ts'
+import { RETAINED_TOPIC } from '../../../protocol/model/names.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import { QueueReads } from '../compaction/queue-reads.ts'
+import {
+  type BlockHead,
+  decodePiece,
+  type Part,
+  type Piece,
+  type Reach,
+  RetainedQueue,
+} from './retained-format.ts'
+
+export interface Block extends BlockHead {
+  readonly records: Buffer
+  /** Where the next block begins. */
+  readonly nextPiece: number
+  readonly pieceCount: number
+}
+
+/** Reads the blocks of parts. The store counts and logs damaged ones, which are skipped. */
+export class BlockReader {
+  readonly reads: QueueReads
+  readonly #store: MessageStore
+  readonly #log: Logger
+
+  /** @param options see `QueueReads` */
+  constructor(parts: { store: MessageStore; log: Logger }, options = { awaitsRepairs: true }) {
+    this.reads = new QueueReads(parts.store, options)
+    this.#store = parts.store
+    this.#log = parts.log
+  }
+
+  /**
+   * Returns the first whole block of a part that begins at or after a piece.
+   * @throws the disk's error
+   */
+  async next(part: Part, fromPiece: number): Promise<Block | undefined> {
+    let pieces: Buffer[] = []
+    for (let at = fromPiece; at < part.endPiece; at++) {
+      const piece = await this.#piece(part, at)
+      if (piece?.piece === 0) pieces = []
+      if (piece?.piece !== pieces.length) continue
+      if (pieces.push(piece.bytes) < piece.pieceCount) continue
+      return {
+        ...piece,
+        records: pieces.length === 1 ? piece.bytes : Buffer.concat(pieces),
+        nextPiece: at + 1,
+      }
+    }
+    return undefined
+  }
+
+  /**
+   * Returns the first block of a part that fulfils a condition, which all later ones fulfil too.
+   * @throws the disk's error
+   */
+  async find(part: Part, fulfils: (reach: Reach) => boolean): Promise<Block | undefined> {
+    const first = await firstIndexAsync(part.firstPiece, part.endPiece, async (from) => {
+      for (let at = from; at < part.endPiece; at++) {
+        const piece = await this.#piece(part, at)
+        if (piece) return fulfils(piece)
+      }
+      return true
+    })
+    return this.next(part, first)
+  }
+
+  /**
+   * Looks for damaged blocks between an offset and the next whole block, which `find` passes in silence.
+   * @returns the offset after them, or the given one; undefined if the part has nothing more
+   * @throws the disk's error
+   */
+  async afterDamage(part: Part, from: number): Promise<number | undefined> {
+    const block = await this.find(part, ({ end }) => end > from)
+    const beforeAt = (block ? block.nextPiece - block.pieceCount : part.endPiece) - 1
+    const before = beforeAt < part.firstPiece ? { end: from } : await this.#piece(part, beforeAt)
+    if (before && before.end <= from) return block && from
+    const [first] = block ? recordsIn(block.records) : []
+    return Math.max(first?.queueOffset ?? part.end, from)
+  }
+
+  async #piece({ queueId, topic }: Part, at: number): Promise<Piece | undefined> {
+    const blocks = this.#store.queues.queue(this.#store.topic(RETAINED_TOPIC), RetainedQueue.BLOCKS)
+    if (at >= blocks.localStart && at < blocks.maxOffset)
+      for (const record of recordsIn((await this.reads.first(blocks, { from: at, end: at + 1 })).records))
+        return decodePiece(record)
+    this.#log.error(
+      { topic, queueId },
+      'skipped retained records that are damaged, or whose log file is gone',
+    )
+    return undefined
+  }
+}

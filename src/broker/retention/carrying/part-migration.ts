@@ -1,0 +1,185 @@
+import { isBusy, MqError, messageOf } from '../../../base/errors.ts'
+import type { Logger } from '../../../base/host.ts'
+import { lowestOf } from '../../../base/lists.ts'
+import type { Scope } from '../../../base/scope.ts'
+import type { StepRunner, Steps } from '../../../base/steps.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { recordsIn } from '../../../protocol/message/record-scan.ts'
+import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { CompactionRound } from '../../../store/retention/keeper.ts'
+import { bytesBelow } from '../../../store/retention/reclaim-plan.ts'
+import { SPACE_FACTOR } from '../../../store/segments/segment-format.ts'
+import { roomOf } from '../compaction/compaction-rules.ts'
+import { SegmentOutput } from '../compaction/segment-output.ts'
+import type { TopicTable } from '../../tables/metadata/topic-table.ts'
+import type { Replication } from '../../topics/replication/replication.ts'
+import { usedQueuesOf } from '../retained-queues.ts'
+import { BlockReader } from './block-reader.ts'
+import type { Part } from './retained-format.ts'
+import type { RetainedRecords } from './retained-records.ts'
+
+const MIB = 1024 * 1024
+
+interface Parts {
+  readonly store: MessageStore
+  readonly scope: Scope
+  readonly log: Logger
+  readonly role: { readonly isSlave: boolean }
+  readonly topics: TopicTable
+  readonly retained: RetainedRecords
+}
+
+/** A queue that still needs parts. */
+interface Carried {
+  readonly queue: ConsumeQueue
+  readonly parts: readonly Part[]
+  /** The lowest log offset of these. */
+  readonly logAt: number
+}
+
+/**
+ * Moves carried records into segments, at each replica. One commit lowers the `localStart` of a queue over all its parts,
+ * which are not needed from then on. There is no other state, so a crash, a late replica or a restored backup only
+ * finds parts that are still needed.
+ */
+export class PartMigration {
+  readonly #parts: Parts
+  readonly #steps: StepRunner
+  readonly #blocks: BlockReader
+  readonly #slices: WorkSlices
+  /** A store time after which nothing was carried. */
+  #sinceMs: number | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#steps = parts.scope.runner()
+    this.#blocks = new BlockReader(parts, { awaitsRepairs: false })
+    this.#slices = new WorkSlices(parts.store.clock)
+  }
+
+  /** Log offset of the first part that is needed; infinite if there is none. */
+  async carriedFrom(): Promise<number> {
+    return (await this.#steps.run(this.#finding()))[0]?.logAt ?? Number.POSITIVE_INFINITY
+  }
+
+  /**
+   * The parts of queues are mixed in the log, so it may not shrink before all have moved.
+   * @throws MqError refused if the move has not begun, and would fill the disk of a replica
+   */
+  async requireRoom(replication?: Replication): Promise<void> {
+    const { store } = this.#parts
+    if (store.keeper?.canSort) return
+    const carried = await this.#steps.run(this.#finding())
+    const neededBytes = sizeOf(carried.flatMap(({ parts }) => parts)) * SPACE_FACTOR
+    if (neededBytes === 0) return
+    const space = store.diskSpace()
+    const ownBytes = Math.min(roomOf(space), bytesBelow(space, store.settings.retention.warningRatio))
+    const others = (await replication?.roomOfOthers?.()) ?? []
+    const lacking = [['this broker', Math.max(ownBytes, 0)] as const, ...others]
+      .filter(([, bytes]) => bytes < neededBytes)
+      .map(([name, bytes]) => `${name} has ${Math.floor(bytes / MIB)} MiB`)
+    if (lacking.length === 0) return
+    throw new MqError(
+      'refused',
+      `each replica needs ${Math.ceil(neededBytes / MIB)} MiB to move carried records into segments, but ` +
+        `${lacking.join(' and ')} below diskSpaceWarningLevelRatio. Add space, or delete records or topics`,
+    )
+  }
+
+  /** Never rejects. @returns whether it has moved anything */
+  async run(round: CompactionRound): Promise<boolean> {
+    const { log, scope, store } = this.#parts
+    let output: SegmentOutput | undefined
+    try {
+      await store.segments.exclusive(async () => {
+        const carried = await this.#movable()
+        if (carried.length === 0) return
+        await this.#continueQueues(carried)
+        output = await SegmentOutput.open(store, round, 'carried')
+        for (const each of carried) await this.#move(each, output)
+        await output.commit()
+        log.info({ queues: carried.length }, 'moved carried records into segments')
+      })
+    } catch (error) {
+      const level = isBusy(error) ? 'info' : 'warn'
+      if (!scope.isClosed)
+        log[level](
+          { error: messageOf(error) },
+          'could not move carried records into segments; their log files stay',
+        )
+    }
+    await output?.discard()
+    return output?.hasCommitted ?? false
+  }
+
+  /** A replica that is catching up can lack parts, which then follow later in the log. */
+  async #movable(): Promise<Carried[]> {
+    const { role, store } = this.#parts
+    const carried = store.damage.sorted.isIncomplete ? [] : await this.#steps.run(this.#finding())
+    if (carried.length === 0 || !role.isSlave) return carried
+    this.#sinceMs ??= store.time.nowMs()
+    const lastFileMs = await store.search.storedMs(store.log.files.startOf(store.confirmedEnd - 1))
+    if ((lastFileMs ?? 0) > this.#sinceMs) return this.#steps.run(this.#finding())
+    return carried.filter(
+      ({ logAt, parts, queue }) =>
+        logAt >= store.log.minOffset &&
+        parts.every(({ end }, index) => end >= (parts[index + 1]?.from ?? queue.localStart)),
+    )
+  }
+
+  /** The queues that hold the oldest files come first. */
+  *#finding(): Steps<Carried[]> {
+    const { retained } = this.#parts
+    const found: Carried[] = []
+    yield* retained.parts.updating()
+    for (const topic of [...retained.parts.topics]) {
+      for (const queue of usedQueuesOf(this.#parts, topic)) {
+        const parts = retained.partsOf(queue)
+        if (parts.length > 0) found.push({ queue, parts, logAt: lowestOf(parts.map(({ logAt }) => logAt)) })
+        yield
+      }
+    }
+    return found.sort((one, other) => one.logAt - other.logAt)
+  }
+
+  /** A replica can have the parts of a queue that it has never seen. */
+  async #continueQueues(carried: readonly Carried[]): Promise<void> {
+    const ends = carried.flatMap(({ parts, queue }) =>
+      parts.slice(-1).filter(({ end }) => !queue.isDeleted && end > queue.maxOffset),
+    )
+    if (ends.length > 0) await this.#parts.store.expiredQueues.continueAt(ends)
+  }
+
+  async #move({ parts, queue }: Carried, output: SegmentOutput): Promise<void> {
+    const end = queue.localStart
+    const moved = parts.filter(({ from }) => from < end)
+    const bytes = sizeOf(moved)
+    if (output.isFullFor(bytes)) {
+      await output.commit()
+      output.refuseGrown()
+    }
+    if (queue.isDeleted || !moved[0]) return
+    if (!output.hasRoomFor(bytes))
+      throw new MqError('notWritable', `the disk has no space for ${bytes} bytes of topic ${queue.topic}`)
+    output.conditions.add(() => !queue.isDeleted)
+    output.writer.beginRun(queue, moved[0].from)
+    for (const part of moved) await this.#copy(part, end, output)
+    output.writer.endRun(queue, end)
+  }
+
+  async #copy(part: Part, end: number, output: SegmentOutput): Promise<void> {
+    let block = await this.#blocks.next(part, part.firstPiece)
+    for (; block; block = await this.#blocks.next(part, block.nextPiece)) {
+      if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+      for (const record of recordsIn(block.records)) {
+        if (record.queueOffset >= end) return
+        if (output.add(record)) await output.writer.flush()
+      }
+    }
+  }
+}
+
+function sizeOf(parts: readonly Part[]): number {
+  return parts.reduce((sum, { logBytes }) => sum + logBytes, 0)
+}

@@ -1,0 +1,159 @@
+import type { Logger } from '../../../base/host.ts'
+import { recordsIn } from '../../../protocol/message/record-scan.ts'
+import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { RecordBlock } from '../../../store/read/read-request.ts'
+import { reservedMsOf } from '../../../store/retention/retention-plan.ts'
+import type { SizedRange } from '../../../store/sizes/queue-bytes.ts'
+import { StartOffsets } from '../start-offsets.ts'
+import type { TopicPolicies, TopicPolicy } from '../topic-policies.ts'
+import type { OffsetRange, QueueSource } from '../../topics/view/queue-source.ts'
+import { type Block, BlockReader } from './block-reader.ts'
+import type { Part, Reach } from './retained-format.ts'
+import { RetainedParts } from './retained-parts.ts'
+
+const NO_PARTS: readonly Part[] = []
+const NO_RECORDS = Buffer.alloc(0)
+
+/** The records that topics have kept when their log files were deleted (docs/operations/retention.md). */
+export class RetainedRecords implements QueueSource {
+  readonly scope = 'topic'
+  readonly starts = new StartOffsets()
+  readonly parts: RetainedParts
+  readonly blocks: BlockReader
+  readonly #store: MessageStore
+  readonly #policies: TopicPolicies
+  /** Where the last read of a part has ended. It saves the search for the next block. */
+  readonly #cursors = new WeakMap<Part, Pick<Block, 'end' | 'nextPiece'>>()
+
+  constructor(parts: { store: MessageStore; log: Logger; policies: TopicPolicies }) {
+    this.#store = parts.store
+    this.#policies = parts.policies
+    this.parts = new RetainedParts(parts)
+    this.blocks = new BlockReader(parts)
+  }
+
+  /** Whether the records of a topic must outlive their files. */
+  isKeeping({ isCompacted, isProtected, retentionMs = 0 }: TopicPolicy): boolean {
+    return isProtected || isCompacted || retentionMs > reservedMsOf(this.#store.settings.retention)
+  }
+
+  /** @throws the disk's error */
+  startOf(queue: ConsumeQueue): number | undefined {
+    return this.partsOf(queue)[0]?.from
+  }
+
+  /**
+   * The parts that are still needed, by offset.
+   * @throws the disk's error
+   */
+  partsOf(queue: ConsumeQueue): readonly Part[] {
+    const policy = this.#policies.of(queue.topic)
+    if (!policy.ownsExpiry || queue.isDeleted) return NO_PARTS
+    const parts = this.parts.of(queue)
+    // fileReservedTime was raised, and a full disk has then taken records that are younger than these
+    if (!this.isKeeping(policy) && (parts.at(-1)?.end ?? 0) < queue.localStart) return NO_PARTS
+    const start = this.starts.of(queue)
+    if (this.#areObsolete(queue, parts, start)) return NO_PARTS
+    return (parts[0]?.end ?? 0) > start ? parts : parts.filter(({ end }) => end > start)
+  }
+
+  /** A store that sorts its log keeps all from `localStart` on without parts. */
+  #areObsolete(queue: ConsumeQueue, parts: readonly Part[], start: number): boolean {
+    const { keeper, segments } = this.#store
+    const first = parts.find(({ end }) => end > start)
+    if (!first || !keeper?.canSort) return false
+    const { localStart, maxOffset } = queue
+    const isUnseen = localStart === maxOffset && parts.some(({ end }) => end > maxOffset)
+    return !isUnseen && Math.max(first.from, start, segments.raisedStartOf(queue)) >= localStart
+  }
+
+  sizesOf(queue: ConsumeQueue): SizedRange[] {
+    return this.partsOf(queue).map(({ end, from, logBytes }) => ({ from, end, bytes: logBytes }))
+  }
+
+  async offsetAt(queue: ConsumeQueue, timeMs: number): Promise<number | undefined> {
+    return (await this.firstSince(queue, timeMs))?.offset
+  }
+
+  /**
+   * Finds the first retained record from the start on that was stored at this time or later.
+   * @returns undefined if there is none below `queue.localStart`
+   * @throws the disk's error
+   */
+  async firstSince(
+    queue: ConsumeQueue,
+    timeMs: number,
+  ): Promise<{ offset: number; storedMs: number } | undefined> {
+    const [start, end] = [this.starts.of(queue), queue.localStart]
+    const part = this.partsOf(queue).find((each) => each.storedMs >= timeMs && each.from < end)
+    const block = part && (await this.blocks.find(part, ({ storedMs }) => storedMs >= timeMs))
+    for (const { queueOffset, storeTimestampMs } of recordsIn(block?.records ?? NO_RECORDS))
+      if (storeTimestampMs >= timeMs && queueOffset < end)
+        return { offset: Math.max(queueOffset, start), storedMs: storeTimestampMs }
+    // the record's block is damaged, or the part was replaced meanwhile
+    return part && !block ? { offset: Math.max(part.from, start), storedMs: 0 } : undefined
+  }
+
+  /**
+   * Returns the offset after the last retained record that was stored before this time; 0 if there is none.
+   * @throws the disk's error
+   */
+  async endBefore(queue: ConsumeQueue, timeMs: number): Promise<number> {
+    let end = 0
+    // a search always looks at the neighbour before its result
+    const isSince = (reach: Reach): boolean => {
+      if (reach.storedMs < timeMs) end = Math.max(end, reach.end)
+      return reach.storedMs >= timeMs
+    }
+    const parts = this.partsOf(queue).filter(({ count }) => count > 0)
+    // a part can end with offsets that have no record, so only its blocks tell
+    const before = parts.findLast(({ storedMs }) => storedMs < timeMs)
+    if (before) await this.blocks.find(before, isSince)
+    const part = parts.find(({ storedMs }) => storedMs >= timeMs)
+    const block = part && (await this.blocks.find(part, isSince))
+    for (const { queueOffset, storeTimestampMs } of recordsIn(block?.records ?? NO_RECORDS))
+      if (storeTimestampMs < timeMs) end = queueOffset + 1
+    return end
+  }
+
+  async afterDamage(queue: ConsumeQueue, range: OffsetRange): Promise<number> {
+    for (const part of this.partsOf(queue)) {
+      if (part.end <= range.from || part.from >= range.end) continue
+      const after = await this.blocks.afterDamage(part, range.from)
+      // the part was replaced meanwhile, and its files may be gone
+      if (!this.partsOf(queue).includes(part)) return this.afterDamage(queue, range)
+      if (after !== undefined) return Math.min(after, range.end)
+    }
+    return range.from
+  }
+
+  async load(queue: ConsumeQueue, range: OffsetRange): Promise<RecordBlock> {
+    const { from } = range
+    for (const part of this.partsOf(queue)) {
+      if (part.end <= from || part.from >= range.end) continue
+      const cursor = this.#cursors.get(part)
+      const block = await (cursor?.end === from
+        ? this.blocks.next(part, cursor.nextPiece)
+        : this.blocks.find(part, ({ end }) => end > from))
+      // the part was replaced meanwhile, and its files may be gone
+      if (!this.partsOf(queue).includes(part)) return this.load(queue, range)
+      if (!block) continue
+      this.#cursors.set(part, { end: block.end, nextPiece: block.nextPiece })
+      return { records: between(block.records, range), next: Math.min(block.end, range.end) }
+    }
+    // the parts may have moved into segments meanwhile
+    const { next, records } = await this.#store.segments.reads.block(queue, from, range.end)
+    return { records, next: Math.min(next, range.end) }
+  }
+}
+
+function between(records: Buffer, { end, from }: OffsetRange): Buffer {
+  let [firstAt, endAt] = [0, 0]
+  for (const { at, bytes, queueOffset } of recordsIn(records)) {
+    if (queueOffset >= end) break
+    endAt = at + bytes
+    if (queueOffset < from) firstAt = endAt
+  }
+  return records.subarray(firstAt, endAt)
+}

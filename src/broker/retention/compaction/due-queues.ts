@@ -1,0 +1,152 @@
+import { WorkSlices } from '../../../base/work-slices.ts'
+import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { Urgency } from '../../../store/retention/keeper.ts'
+import { partOf, type Run, type Segment } from '../../../store/segments/run.ts'
+import { entryBytes } from '../../../store/sizes/entry-bytes.ts'
+import { QueueBytes } from '../../../store/sizes/queue-bytes.ts'
+import type { TopicPolicies, TopicPolicy } from '../topic-policies.ts'
+import { shuttingDown } from '../../shutting-down.ts'
+import type { OffsetRange } from '../../topics/view/queue-source.ts'
+import type { QueueViews } from '../../topics/view/queue-views.ts'
+import { aloneMsOf, cleanRunsOf } from './clean-notes.ts'
+import { type Dirt, haveTombstonesExpired, type Reason, reasonOf } from './compaction-rules.ts'
+
+/** Queues that become due one by one would each get a file. So small files are merged when there are so many. */
+const SMALL_FILES_MAX = 16
+const SMALL_FILE_BYTES = 1024 * 1024
+
+const QUEUES_PER_SLICE = 256
+
+/** What to compact of one queue. */
+export interface Plan {
+  readonly queue: ConsumeQueue
+  readonly policy: TopicPolicy
+  /** Records before this offset are deleted. */
+  readonly start: number
+  /** Whether runs in the bucket precede the clean ones. They are never compacted, so they can have deleted values. */
+  readonly keepsTombstones: boolean
+  readonly clean: readonly Run[]
+  /** Follows the clean runs. It is empty if only these are written again. */
+  readonly dirty: OffsetRange
+  readonly dirtyBytes: number
+  readonly reason: Reason | undefined
+}
+
+export interface DueParts {
+  readonly store: MessageStore
+  readonly policies: TopicPolicies
+  readonly views: QueueViews
+  readonly sizes: { queueIdsOf(topic: string): number[] }
+}
+
+/** Finds the queues to compact. An idle queue costs no disk call after the first look. */
+export class DueQueues {
+  readonly #parts: DueParts
+  readonly #logBytes: QueueBytes
+  readonly #slices: WorkSlices
+  readonly #firstDirty = new WeakMap<ConsumeQueue, { readonly offset: number; readonly storedMs: number }>()
+
+  constructor(parts: DueParts) {
+    const { store } = parts
+    this.#parts = parts
+    this.#slices = new WorkSlices(store.clock, QUEUES_PER_SLICE)
+    this.#logBytes = new QueueBytes(store.clock, (queue, range) =>
+      store.isOpen ? entryBytes(store.log.files, queue, range) : Promise.reject(shuttingDown()),
+    )
+  }
+
+  /** Call it in `Segments.exclusive`. */
+  async find(urgency: Urgency, onError: (topic: string, error: unknown) => void): Promise<Plan[]> {
+    const { policies, store } = this.#parts
+    const plans: Plan[] = []
+    for (const topic of policies.topics()) {
+      for (const queueId of this.#compactedIdsOf(topic)) {
+        if (this.#slices.isDue()) await this.#slices.pause()
+        if (!store.isOpen) throw shuttingDown()
+        const plan = await this.#planOf(topic, queueId, urgency).catch((error) => void onError(topic, error))
+        if (plan) plans.push(plan)
+      }
+    }
+    const due = plans.filter(({ reason }) => reason !== undefined)
+    return due.length > 0 ? [...due, ...scatteredOf(plans.filter(({ reason }) => reason === undefined))] : due
+  }
+
+  #compactedIdsOf(topic: string): number[] {
+    const { policies, sizes } = this.#parts
+    return policies.of(topic).isCompacted ? sizes.queueIdsOf(topic) : []
+  }
+
+  async #planOf(topic: string, queueId: number, urgency: Urgency): Promise<Plan | undefined> {
+    const { policies, store, views } = this.#parts
+    const [queue, policy] = [store.queues.existing(topic, queueId), policies.of(topic)]
+    if (!queue || !policy.isCompacted) return undefined
+    const { isReady, stableEnd, start } = views.of(queue, 'topic', 'stable')
+    // a value in another source would outlive its tombstone
+    if (!isReady || start < queue.localStart) return undefined
+    const runs = store.segments.runsOf(queue)
+    const ownFrom = Math.max(start, store.sealed.tieredEnd(queue))
+    const keepsTombstones = ownFrom > start
+    const clean = cleanRunsOf(runs.filter(({ end }) => end > ownFrom))
+    // min.compaction.lag.ms was raised
+    if (clean.some(({ bytes, lastStoredMs }) => bytes > 0 && this.#isYoung(lastStoredMs, policy)))
+      return undefined
+    const from = clean.at(-1)?.end ?? ownFrom
+    const isExpired =
+      !keepsTombstones && clean.some((run) => haveTombstonesExpired(store, aloneMsOf(run), policy))
+    const idle = { queue, policy, start, keepsTombstones, clean, dirty: { from, end: from }, dirtyBytes: 0 }
+    const dirt = from < stableEnd ? await this.#dirtOf(idle, stableEnd) : undefined
+    const reason = dirt && reasonOf(dirt, policy, urgency)
+    const plan = dirt && reason ? { ...idle, dirty: { from, end: dirt.end }, dirtyBytes: dirt.bytes } : idle
+    return { ...plan, reason: isExpired ? 'due' : reason }
+  }
+
+  async #dirtOf(
+    plan: Omit<Plan, 'reason'>,
+    stableEnd: number,
+  ): Promise<(Dirt & { end: number }) | undefined> {
+    const { search, segments, time } = this.#parts.store
+    const { clean, policy, queue } = plan
+    const { from } = plan.dirty
+    const firstMs = await this.#storedMsFrom(queue, from)
+    if (this.#isYoung(firstMs, policy)) return undefined
+    const isAllOld = !this.#isYoung(queue.lastStoreTimestampMs || time.nowMs(), policy)
+    const end = isAllOld
+      ? stableEnd
+      : Math.min(
+          stableEnd,
+          await search.offsetByTime(queue, this.#parts.store.expiryTime(policy.compactionLagMs) + 1, 'LOWER'),
+        )
+    if (end <= from) return undefined
+    const logFrom = Math.max(from, queue.sealedEnd)
+    const logBytes = logFrom < end ? await this.#logBytes.between(queue, logFrom, end) : 0
+    const bytes = logBytes + sizeOf(segments.runsOf(queue).flatMap((run) => partOf(run, from, end)))
+    return { end, bytes, cleanBytes: sizeOf(clean), ageMs: time.ageMs(firstMs), hasLeftLog: from < logFrom }
+  }
+
+  #isYoung(storedMs: number, { compactionLagMs }: TopicPolicy): boolean {
+    return compactionLagMs > 0 && storedMs > this.#parts.store.expiryTime(compactionLagMs)
+  }
+
+  /** A damaged record counts as stored when it was first looked up. */
+  async #storedMsFrom(queue: ConsumeQueue, offset: number): Promise<number> {
+    const { search, time } = this.#parts.store
+    const known = this.#firstDirty.get(queue)
+    if (known?.offset === offset) return known.storedMs
+    const storedMs = (await search.storedMsAt(queue, offset)) ?? time.nowMs()
+    this.#firstDirty.set(queue, { offset, storedMs })
+    return storedMs
+  }
+}
+
+/** The plans that have runs in small files, if these are too many. */
+function scatteredOf(plans: readonly Plan[]): Plan[] {
+  const smallOf = ({ clean }: Plan): Segment[] =>
+    clean.flatMap(({ segment }) => (segment.bytes < SMALL_FILE_BYTES ? segment : []))
+  const isDue = new Set(plans.flatMap(smallOf)).size >= SMALL_FILES_MAX
+  return isDue ? plans.filter((plan) => smallOf(plan).length > 0) : []
+}
+
+function sizeOf(runs: readonly Run[]): number {
+  return runs.reduce((sum, { bytes }) => sum + bytes, 0)
+}

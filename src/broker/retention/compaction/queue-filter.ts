@@ -1,0 +1,192 @@
+import { MqError } from '../../../base/errors.ts'
+import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
+import { thinnedRecord } from '../../../protocol/batch/batch-rewrite.ts'
+import type { KeyWalk } from '../../../protocol/batch/key-walk.ts'
+import { RecordScan, recordsIn } from '../../../protocol/message/record-scan.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { Producers } from '../../topics/producers/producers.ts'
+import { shuttingDown } from '../../shutting-down.ts'
+import type { OffsetRange } from '../../topics/view/queue-source.ts'
+import type { Plan } from './due-queues.ts'
+import { hashOf, KeyTable, MEMORY_BYTES_PER_KEY } from './key-table.ts'
+import type { QueueReads } from './queue-reads.ts'
+
+/** The table has offsets of 32 bits, counted from the first dirty one. */
+const OFFSETS_MAX = 2 ** 31
+
+const BYTES_PER_STEP = 256
+
+export interface FilterParts {
+  readonly store: MessageStore
+  readonly producers: Producers
+  readonly reads: QueueReads
+  readonly walk: KeyWalk
+  readonly slices: WorkSlices
+  readonly keyMemoryBytes: number
+  readonly seed: number
+  /** @throws MqError busy if the freeing of files must not wait any longer */
+  readonly giveWay: () => void
+}
+
+/** Offsets of a queue whose tombstones have the same fate. */
+export interface Stretch extends OffsetRange {
+  readonly dropsTombstones: boolean
+}
+
+/**
+ * Decides which records of one queue survive. As in Kafka, a table has the last offset of each dirty key. Methods throw
+ * as `QueueReads.all`, and BatchFault.
+ */
+export class QueueFilter {
+  /** These three describe the dirty records that `readKeys` has read. */
+  dirtyEnd: number
+  droppedDirtyBytes = 0
+  hasTombstones = false
+  readonly #parts: FilterParts
+  readonly #plan: Plan
+  readonly #thinned = new RecordScan()
+  /** By index in the present record: whether a message survives. */
+  #keeps = new Uint8Array(1)
+  #table: KeyTable | undefined
+
+  constructor(parts: FilterParts, plan: Plan) {
+    this.#parts = parts
+    this.#plan = plan
+    this.dirtyEnd = plan.dirty.end
+  }
+
+  /** Reads the dirty keys, as many as fit into the memory. */
+  async readKeys(): Promise<void> {
+    for await (const block of this.#blocks(this.#plan.dirty)) if (!(await this.#readKeysIn(block))) return
+  }
+
+  /** @returns false if the table is full */
+  async #readKeysIn(block: Buffer): Promise<boolean> {
+    const { slices, walk } = this.#parts
+    for (const record of recordsIn(block)) {
+      if (!this.#isCommitted(record)) {
+        this.droppedDirtyBytes += record.bytes
+        continue
+      }
+      const inflating = walk.begin(record)
+      if (inflating) await inflating
+      while (walk.next()) {
+        if (!this.#put(record)) {
+          this.dirtyEnd = record.queueOffset
+          return false
+        }
+        if (slices.isDue()) await slices.pause()
+      }
+    }
+    return true
+  }
+
+  /** Estimates the size of the clean messages that do not survive. It stops when that exceeds `enoughBytes`. */
+  async droppedBytes(stretch: Stretch, enoughBytes: number): Promise<number> {
+    let bytes = 0
+    if (!this.#table && !stretch.dropsTombstones) return bytes
+    for await (const block of this.#blocks(stretch)) {
+      bytes += await this.#droppedBytesIn(block, stretch)
+      if (bytes > enoughBytes) break
+    }
+    return bytes
+  }
+
+  async #droppedBytesIn(block: Buffer, stretch: Stretch): Promise<number> {
+    const { slices, walk } = this.#parts
+    let bytes = 0
+    for (const record of recordsIn(block)) {
+      const inflating = walk.begin(record)
+      if (inflating) await inflating
+      while (walk.next()) {
+        if (!this.#survives(stretch)) bytes += walk.bytes
+        if (slices.isDue()) await slices.pause()
+      }
+    }
+    return bytes
+  }
+
+  /** Passes the surviving records to `take`. A batch changes only if it loses a message. */
+  async filter(stretch: Stretch, take: (record: RecordScan) => Promise<void> | undefined): Promise<void> {
+    for await (const block of this.#blocks(stretch)) {
+      for (const record of recordsIn(block)) {
+        if (!this.#isCommitted(record)) continue
+        const left = record.isBatch
+          ? await this.#restOfBatch(record, stretch)
+          : this.#restOfSingle(record, stretch)
+        const taking = left && take(left)
+        if (taking) await taking
+      }
+    }
+  }
+
+  #restOfSingle(record: RecordScan, stretch: Stretch): RecordScan | undefined {
+    this.#parts.walk.read(record)
+    return this.#survives(stretch) ? record : undefined
+  }
+
+  async #restOfBatch(record: RecordScan, stretch: Stretch): Promise<RecordScan | undefined> {
+    const { slices, walk } = this.#parts
+    const { count, queueOffset } = record
+    if (this.#keeps.length < count) this.#keeps = new Uint8Array(count)
+    let [seenCount, keptCount] = [0, 0]
+    for (await walk.begin(record); walk.next(); seenCount++) {
+      const kept = Number(this.#survives(stretch))
+      this.#keeps[walk.offset - queueOffset] = kept
+      keptCount += kept
+      if (slices.isDue()) await slices.pause()
+    }
+    if (keptCount === seenCount) return record
+    const thinned =
+      keptCount > 0 && thinnedRecord(record, (offset) => this.#keeps[offset - queueOffset] === 1)
+    if (!thinned) return undefined
+    this.#thinned.readChecked(thinned, 0)
+    return this.#thinned
+  }
+
+  /** Notes the present message. @returns false if the table is full */
+  #put({ count }: RecordScan): boolean {
+    const { keyMemoryBytes, seed, walk } = this.#parts
+    const { end, from } = this.#plan.dirty
+    const { bytes, isTombstone, key, offset } = walk
+    if (!key || offset < from) return true
+    if (offset - from >= OFFSETS_MAX) return false
+    // the first batch must fit, or the queue would never get further
+    this.#table ??= new KeyTable(end - from, Math.max(keyMemoryBytes, (count + 1) * MEMORY_BYTES_PER_KEY))
+    const result = this.#table.put(key, hashOf(key, seed), offset - from, Math.ceil(bytes))
+    if (result === 'replaced') this.droppedDirtyBytes += this.#table.replacedBytes
+    this.hasTombstones ||= isTombstone
+    return result !== 'full'
+  }
+
+  /** Decides about the present message. */
+  #survives({ dropsTombstones }: Stretch): boolean {
+    const { isTombstone, key, offset } = this.#parts.walk
+    const { dirty, start } = this.#plan
+    if (offset < start || (isTombstone && dropsTombstones)) return false
+    if (!key) return true
+    const last = this.#table?.indexOf(key, hashOf(key, this.#parts.seed)) ?? -1
+    // the older values of this key have survived
+    if (last < offset - dirty.from) throw new MqError('busy', `offset ${offset} was unreadable a moment ago`)
+    return last < 0 || last === offset - dirty.from
+  }
+
+  #isCommitted(record: RecordScan): boolean {
+    const { queue } = this.#plan
+    const fate = this.#parts.producers.fateOf(queue, record)
+    if (fate === 'undecided') throw new MqError('busy', `topic ${queue.topic} has an open transaction`)
+    return fate === 'kept'
+  }
+
+  async *#blocks(range: OffsetRange): AsyncGenerator<Buffer, void, void> {
+    const { giveWay, reads, slices, store } = this.#parts
+    const { queue } = this.#plan
+    for await (const block of reads.all(queue, range)) {
+      if (slices.isDue(STEPS_PER_READING + block.length / BYTES_PER_STEP)) await slices.pause()
+      if (!store.isOpen) throw shuttingDown()
+      if (queue.isDeleted) throw new MqError('busy', `topic ${queue.topic} was deleted`)
+      giveWay()
+      yield block
+    }
+  }
+}

@@ -1,0 +1,250 @@
+import { errnoOf, MqError } from '../../../../base/errors.ts'
+import type { Disk, File } from '../../../../base/host.ts'
+import { runToEnd } from '../../../../base/steps.ts'
+import { sumOf } from '../../../../base/twin.ts'
+import { addSums, BLOCK_ENTRIES, sumsOfFile, type TimerRunName } from './run-sums.ts'
+import {
+  compareTimers,
+  putTimerEntry,
+  TIMER_ENTRY_BYTES,
+  type TimerEntry,
+  type TimerPosition,
+  timerEntryAt,
+} from './timer-entry.ts'
+
+/** The folder of the runs. */
+export interface RunPlace {
+  readonly disk: Disk
+  readonly dir: string
+  /** Called before a read throws because a file is missing or does not match its checksums. */
+  readonly onDamaged: (path: string) => void
+}
+
+/**
+ * Sorted timers in a file that never changes. Some of them are in memory:
+ *
+ *     entry 0 | entry 1 | ...    (`TIMER_ENTRY_BYTES` each)
+ */
+export class TimerRun {
+  /** Name of its file. */
+  readonly name: string
+  readonly count: number
+  readonly sums: readonly number[]
+  readonly #place: RunPlace
+  readonly #path: string
+  #file: File | undefined
+  /** Entries from `#blockFrom` on. */
+  #block: Buffer
+  #blockFrom = 0
+  /** Index of the next entry. */
+  #next = 0
+  #isDurable: boolean
+
+  private constructor(
+    place: RunPlace,
+    { count, name, sums }: Pick<TimerRun, 'name' | 'count' | 'sums'>,
+    block: Buffer,
+    isDurable: boolean,
+  ) {
+    this.name = name
+    this.count = count
+    this.sums = sums
+    this.#place = place
+    this.#path = `${place.dir}/${name}`
+    this.#block = block
+    this.#isDurable = isDurable
+  }
+
+  /** Creates a run of sorted entries. They stay in memory until they are saved. */
+  static of(place: RunPlace, name: string, entries: readonly TimerEntry[]): TimerRun {
+    const block = Buffer.allocUnsafe(entries.length * TIMER_ENTRY_BYTES)
+    for (let index = 0; index < entries.length; index++)
+      putTimerEntry(block, index * TIMER_ENTRY_BYTES, entries[index] as TimerEntry)
+    const sums: number[] = []
+    addSums(sums, block, 0)
+    return new TimerRun(place, { name, count: entries.length, sums }, block, false)
+  }
+
+  /** Opens a run on disk. Each block is checked when it is read. */
+  static open(place: RunPlace, { count, name, sums }: TimerRunName): TimerRun {
+    const known = sums ?? runToEnd(sumsOfFile(place.disk, `${place.dir}/${name}`))
+    return new TimerRun(place, { name, count, sums: known }, Buffer.alloc(0), true)
+  }
+
+  /** Whether its file is missing or has a wrong size. */
+  get isLost(): boolean {
+    return (
+      this.#isDurable && this.#place.disk.statSync(this.#path)?.sizeBytes !== this.count * TIMER_ENTRY_BYTES
+    )
+  }
+
+  /**
+   * A run that reads the same entries by itself, also if this one is deleted. It must be closed.
+   * @throws the disk's error
+   */
+  copy(): TimerRun {
+    const { isDurable } = this
+    const copy = new TimerRun(this.#place, this, this.#block, isDurable)
+    copy.#blockFrom = this.#blockFrom
+    copy.#next = this.#next
+    if (isDurable && !this.isDone) copy.#open('read')
+    return copy
+  }
+
+  get isDurable(): boolean {
+    return this.#isDurable
+  }
+
+  get isDone(): boolean {
+    return this.#next >= this.count
+  }
+
+  /** Whether the next entry is in memory. Otherwise call `load`. */
+  get isLoaded(): boolean {
+    return this.isDone || (this.#next - this.#blockFrom) * TIMER_ENTRY_BYTES < this.#block.length
+  }
+
+  /** Next entry; undefined at the end, or if it is not loaded. */
+  get first(): TimerEntry | undefined {
+    if (this.isDone || !this.isLoaded) return undefined
+    return timerEntryAt(this.#block, (this.#next - this.#blockFrom) * TIMER_ENTRY_BYTES)
+  }
+
+  shift(): void {
+    this.#next++
+  }
+
+  /** Skips the entries before a position. */
+  seek(position: TimerPosition): void {
+    let [low, high] = [this.#next, this.count]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (compareTimers(this.#entrySync(middle), position) < 0) low = middle + 1
+      else high = middle
+    }
+    this.#next = low
+    // before the run is saved, memory holds all entries; afterwards the block may be before the
+    // position
+    if (this.#isDurable) this.#drop()
+  }
+
+  /**
+   * Loads the next entries.
+   * @throws the disk's error
+   */
+  async load(): Promise<void> {
+    const from = this.#next - (this.#next % BLOCK_ENTRIES)
+    const block = this.#bufferFor(from)
+    const bytes = await this.#open('read')
+      .read(block, from * TIMER_ENTRY_BYTES)
+      .catch(noneIfLost)
+    this.#take(block.subarray(0, bytes), from)
+  }
+
+  /**
+   * Writes the entries from memory to the file and syncs it.
+   * @throws the disk's error
+   */
+  async save(): Promise<void> {
+    if (this.#isDurable) return
+    const file = this.#open('create')
+    try {
+      // after a failed sync, ext4 does not write the old pages again unless the file is truncated
+      file.truncateSync(0)
+      for (let at = 0; at < this.#block.length; ) at += await file.write([this.#block.subarray(at)], at)
+      await file.datasync()
+    } catch (error) {
+      this.close()
+      throw error
+    }
+    this.#isDurable = true
+    if (this.count > BLOCK_ENTRIES) this.#drop()
+  }
+
+  /**
+   * Returns the lowest log offset of the entries from the next one on; infinity if there are none.
+   * @param pause called regularly, so that other work is not blocked
+   * @throws the disk's error
+   */
+  async firstRecordAt(pause: () => Promise<void>): Promise<number> {
+    const { count, isDone } = this
+    if (isDone) return Number.POSITIVE_INFINITY
+    if (!this.#isDurable) return lowestIn(this.#block.subarray(this.#next * TIMER_ENTRY_BYTES))
+    // the run may be closed meanwhile
+    const copy = this.copy()
+    let lowest = Number.POSITIVE_INFINITY
+    try {
+      for (; copy.#next < count; copy.#next = copy.#blockFrom + BLOCK_ENTRIES) {
+        await copy.load()
+        lowest = Math.min(
+          lowest,
+          lowestIn(copy.#block.subarray((copy.#next - copy.#blockFrom) * TIMER_ENTRY_BYTES)),
+        )
+        await pause()
+      }
+      return lowest
+    } finally {
+      copy.close()
+    }
+  }
+
+  close(): void {
+    this.#file?.closeSync()
+    this.#file = undefined
+  }
+
+  #drop(): void {
+    this.#block = Buffer.alloc(0)
+    this.#blockFrom = this.#next
+  }
+
+  #open(mode: 'read' | 'create'): File {
+    if (!this.#file && this.isLost) this.#damaged()
+    this.#file ??= this.#place.disk.openSync(this.#path, mode)
+    return this.#file
+  }
+
+  #entrySync(index: number): TimerEntry {
+    const at = (index - this.#blockFrom) * TIMER_ENTRY_BYTES
+    if (at >= 0 && at < this.#block.length) return timerEntryAt(this.#block, at)
+    const from = index - (index % BLOCK_ENTRIES)
+    const block = this.#bufferFor(from)
+    let bytes: number
+    try {
+      bytes = this.#open('read').readSync(block, from * TIMER_ENTRY_BYTES)
+    } catch (error) {
+      bytes = noneIfLost(error)
+    }
+    this.#take(block.subarray(0, bytes), from)
+    return timerEntryAt(block, (index - from) * TIMER_ENTRY_BYTES)
+  }
+
+  #bufferFor(from: number): Buffer {
+    return Buffer.allocUnsafe(Math.min(BLOCK_ENTRIES, this.count - from) * TIMER_ENTRY_BYTES)
+  }
+
+  #take(block: Buffer, from: number): void {
+    if (sumOf(block) !== this.sums[from / BLOCK_ENTRIES]) this.#damaged()
+    this.#blockFrom = from
+    this.#block = block
+  }
+
+  #damaged(): never {
+    this.#place.onDamaged(this.#path)
+    throw new MqError('storeUnreadable', `${this.#path} is missing or does not match its checksums`)
+  }
+}
+
+/** An unreadable page counts as a read of no bytes. */
+function noneIfLost(error: unknown): number {
+  if (errnoOf(error) === 'EIO') return 0
+  throw error
+}
+
+/** Returns the lowest log offset of these entries. */
+function lowestIn(entries: Buffer): number {
+  let lowest = Number.POSITIVE_INFINITY
+  for (let at = 0; at < entries.length; at += TIMER_ENTRY_BYTES)
+    lowest = Math.min(lowest, timerEntryAt(entries, at).physicalOffset)
+  return lowest
+}

@@ -1,0 +1,86 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Clock, Disk, Logger } from '../../../base/host.ts'
+import type { Scope } from '../../../base/scope.ts'
+import type { Arrivals } from '../../../store/consume-queue/arrivals.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { BrokerSettings } from '../../broker-settings.ts'
+import { DeletionMarks } from '../../tables/metadata/deletion-marks.ts'
+import type { MessageCopier } from '../message-copier.ts'
+import type { BrokerCounters } from '../../topics/stats/broker-counters.ts'
+import type { BrokerStats } from '../../topics/stats/broker-stats.ts'
+import { TimerIndex } from './index/timer-index.ts'
+import { TimerCopies } from './timer-copies.ts'
+import { TimerCounts } from './timer-counts.ts'
+import type { TimerFeed } from './timer-feed.ts'
+import { TimerFlights } from './timer-flights.ts'
+import { TIMERS_FOLDER } from './timer-snapshot.ts'
+
+/** Number of timers in memory above which they are written to a run. */
+export const HEAP_SIZE_MAX = 65_536
+
+/** Milliseconds until a failed operation is retried. */
+export const RETRY_INTERVAL_MS = 1000
+
+export interface TimerParts {
+  readonly settings: BrokerSettings
+  readonly store: MessageStore
+  readonly clock: Clock
+  readonly scope: Scope
+  readonly disk: Disk
+  readonly log: Logger
+  readonly arrivals: Arrivals
+  readonly copier: MessageCopier
+  readonly counters: BrokerCounters
+  readonly stats: BrokerStats
+}
+
+/** What the parts of `TimerSchedule` share. */
+export class TimerState {
+  /** Whether the store refuses messages, and timers wait that it must not delete. All timers use its spare space then. */
+  mustDrain: () => boolean = () => false
+  readonly store: MessageStore
+  readonly clock: Clock
+  readonly scope: Scope
+  readonly disk: Disk
+  readonly log: Logger
+  readonly dir: string
+  readonly index: TimerIndex
+  readonly flights = new TimerFlights()
+  readonly counts: TimerCounts
+  readonly copies: TimerCopies
+  /** Undefined before the start. */
+  feed: TimerFeed | undefined
+  /** Whether the last snapshot is outdated. */
+  isChanged = false
+  /** Set while `TimerMoves` changes the index or waits for it. No other operation on the index begins meanwhile. */
+  moving: Promise<void> | undefined
+
+  constructor(parts: TimerParts) {
+    this.store = parts.store
+    this.clock = parts.clock
+    this.scope = parts.scope
+    this.disk = parts.disk
+    this.log = parts.log
+    this.dir = TIMERS_FOLDER.pathIn(parts.store.settings.rootDir)
+    this.index = new TimerIndex(parts.disk, this.dir)
+    this.counts = new TimerCounts(new DeletionMarks(parts.store))
+    this.copies = new TimerCopies({ ...parts, counts: this.counts })
+  }
+
+  /** Removes confirmed timers. */
+  settle(): void {
+    const nowMs = this.clock.nowMs()
+    for (const weight of this.flights.settle(this.store.confirmedEnd)) this.counts.remove(weight, nowMs)
+    // timers whose records had expired were never subtracted from the counts
+    if (this.flights.isEmpty && this.index.isLoaded && !this.index.first) this.counts.clear(nowMs)
+  }
+
+  /**
+   * Waits for the end of the turn.
+   * @throws MqError shuttingDown if the broker is stopping
+   */
+  async endOfTurn(): Promise<void> {
+    await new Promise<void>((resolve) => this.clock.endOfTurn(resolve))
+    if (this.scope.isClosed) throw new MqError('shuttingDown', 'the broker is shutting down')
+  }
+}

@@ -1,0 +1,29 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Scope } from '../../../base/scope.ts'
+import { testHost } from '../../test-kit/broker-fixture.ts'
+import { Catalogue } from './catalogue.ts'
+import { DurableCopy } from './durable-copy.ts'
+
+describe('the copy of the catalogue at a Raft leader', () => {
+  it('is durable only when the journal was synced after the commit', async () => {
+    const host = testHost()
+    const scope = new Scope(host.clock)
+    const events: string[] = []
+    const slowly = (name: string) => async (): Promise<void> => {
+      events.push(name)
+      await scope.sleep(10)
+      events.push(`${name} done`)
+    }
+    const copy = new DurableCopy({
+      ...{ host, scope, catalogue: new Catalogue('a', scope), syncTables: async () => true },
+      replication: { committed: slowly('commit') },
+      store: { copyRule: { whenKept: slowly('sync') } },
+    })
+    await host.clock.advanceUntilSettled(
+      copy.reached().then(() => events.push('reached')),
+      1000,
+    )
+    assert.deepEqual(events, ['commit', 'commit done', 'sync', 'sync done', 'reached'])
+  })
+})

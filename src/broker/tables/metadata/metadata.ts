@@ -1,0 +1,634 @@
+import { isDiskFull, MqError, messageOf } from '../../../base/errors.ts'
+import type { Disk, Host, Timer } from '../../../base/host.ts'
+import { copiedString } from '../../../base/own-memory.ts'
+import type { Feature } from '../../../base/release.ts'
+import { runToEnd, type Steps } from '../../../base/steps.ts'
+import type { Turn } from '../../../base/turn.ts'
+import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
+import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
+import { DATA_VERSION_ZERO, type DataVersion } from '../../../protocol/model/data-version.ts'
+import { JOURNAL_FOLDER, TWINS_FOLDER } from '../../../store/files/store-layout.ts'
+import type { FlushDiskType } from '../../../store/store-settings.ts'
+import { JournalTwins } from './journal-twins.ts'
+import { encodeLine, type JournalSpace, MetadataJournal } from './metadata-journal.ts'
+import { SyncWaiters } from './sync-waiters.ts'
+import { type FiledTable, TableFiles } from './table-files.ts'
+import { type LargeTable, prepareLoad, type SmallTable } from './table-load.ts'
+
+/** Is called at a master or leader. Replicas get the resulting changes of its tables. */
+export interface DeletionListener {
+  topicDeleted?(topic: string): void
+  groupDeleted?(group: string, isOffsetsToo: boolean): void
+}
+
+/** A table of the broker that is stored in one of RocketMQ's JSON files and in the journal. */
+interface JournaledTable extends FiledTable, DeletionListener {
+  /** The content, for docs/reference/store-files.md. That page requires it of all tables in `src/`. */
+  readonly about?: string | undefined
+  /** First letter of its lines in the journal. */
+  readonly journalKind: string
+  /**
+   * Whether messages that were acknowledged cannot be found without it. If so, changes are synced
+   * to disk at once.
+   */
+  readonly syncsAtOnce: boolean
+  /** Whether the table belongs to this broker alone, so that slaves do not copy it. */
+  readonly isOwn?: boolean
+  /** Whether the table has never had content, and needs neither a file nor a copy. */
+  readonly isUnused?: boolean
+  /** The topic whose records the table summarizes. The store looks for lost files of its queues. */
+  readonly logTopic?: string | undefined
+  /** The feature level that replicas need for it. */
+  readonly requires?: Feature | undefined
+  /** Called before the table gets an entry. It throws below that level. Set by `Metadata.add`. */
+  beforeSet?: () => void
+  /** For a table that can be unused: its content without entries. Undefined if it has none now. */
+  clearedContent?(): FastJsonObject | undefined
+  /** Version of the table, if it has one. A slave takes over that of its master. */
+  dataVersion?: DataVersion
+  /** Applies a line of the journal, without its first letter. */
+  replay(text: string): void
+  /**
+   * Called after each change. A non-empty text is also written to the journal. Without one, the
+   * whole table is written and copied, so it should be small. Set after loading.
+   */
+  onChange: (text: string) => void
+  /** An upper limit for the lines that the table adds at the end of this turn. */
+  readonly pendingBytes?: number
+}
+
+export interface MetadataTable extends JournaledTable, SmallTable {}
+
+export interface LargeMetadataTable extends JournaledTable, LargeTable {}
+
+/** A table of any size. */
+export type StoredTable = MetadataTable | LargeMetadataTable
+
+/** Text for `onChange` if only the version of a table has changed. */
+export const NEW_VERSION = '#'
+
+const CHECKPOINT_INTERVAL_MS = 5000
+
+/** Large files are written when they have at most this many bytes per byte of the journals. */
+const FILE_BYTES_PER_JOURNAL_BYTE = 4
+
+/** Large files are written after this many intervals at the latest: five minutes. */
+const WAITS_MAX = 60
+
+/** Maximum milliseconds that the files wait for the log to be synced, since its disk may hang. */
+const LOG_WAIT_MS_MAX = 5000
+
+/**
+ * First letters of lines that apply to a table as a whole: the letter of the table follows. Earlier
+ * versions ignore them.
+ */
+const LineKind = { VERSION: '#', CONTENT: '=' } as const
+
+/** `TableCopies` uses z. */
+const JOURNAL_KIND = /^[0-9A-Za-y]$/
+
+const FILE_NAME = /^[\w-]+\.json$/
+
+/** Folder of RocketMQ's tables, below the root of the store. */
+const CONFIG_DIR = 'config'
+
+/**
+ * Stores the broker's tables on disk. Each change is written to the journal at once, and is durable
+ * after five seconds. Changed tables are written to RocketMQ's JSON files, so that a RocketMQ broker
+ * could use them: small ones every five seconds, large ones when the journal has grown in proportion
+ * to them. So the cost depends on the size of the changes, not on that of the tables.
+ */
+export class Metadata {
+  /** Grows with each change that slaves get. */
+  changeCount = 0
+  readonly #host: Host
+  readonly #rootDir: string
+  readonly #dir: string
+  readonly #tables: StoredTable[] = []
+  readonly #copied: StoredTable[] = []
+  readonly #useFeature: ((feature: Feature) => void) | undefined
+  readonly #journal: MetadataJournal
+  readonly #files: TableFiles
+  readonly #syncLog: () => Promise<unknown>
+  /** Only with SYNC_FLUSH. */
+  readonly #waiters: SyncWaiters | undefined
+  /** Tables whose files are outdated. */
+  readonly #changed = new Set<StoredTable>()
+  /** Changed tables whose changes are not lines of the journal. */
+  readonly #unlined = new Set<StoredTable>()
+  /** Tables whose whole content is a line of a journal, with `addedBytes` after that line. */
+  readonly #taken = new Map<StoredTable, number>()
+  /** `addedBytes` of the journal when all files were last written, and when it was last synced. */
+  #foldedBytes = 0
+  #syncedBytes = 0
+  /** Intervals for which large files have waited. */
+  #waits = 0
+  /** Whether a write has failed or had no space. The journals may lack changes then, so all files are due. */
+  #hasFailed = false
+  /** Whether the last checkpoint of all files has cleared that flag at its beginning. It may still fail. */
+  #isRetry = false
+  #timer: Timer | undefined
+  #checkpointing: Promise<void> = Promise.resolve()
+  #isStopped = false
+
+  /** @param parts.syncLog syncs the messages to which the tables refer */
+  constructor(parts: {
+    host: Host
+    turn: Turn
+    store: { readonly rootDir: string; readonly flushDiskType: FlushDiskType }
+    tables?: readonly StoredTable[]
+    useFeature?: (feature: Feature) => void
+    syncLog?: () => Promise<unknown>
+    space?: JournalSpace
+  }) {
+    const { host, turn, store, tables = [] } = parts
+    this.#syncLog = parts.syncLog ?? (() => Promise.resolve())
+    this.#host = host
+    this.#rootDir = store.rootDir
+    this.#dir = `${store.rootDir}/${CONFIG_DIR}`
+    this.#files = new TableFiles(host, this.#dir, TWINS_FOLDER.pathIn(store.rootDir))
+    this.#useFeature = parts.useFeature
+    for (const table of tables) this.add(table)
+    const isSyncFlush = store.flushDiskType === 'SYNC_FLUSH'
+    this.#waiters = isSyncFlush ? new SyncWaiters(host.clock, turn, () => this.syncAll()) : undefined
+    this.#journal = new MetadataJournal({
+      disk: host.disk,
+      dir: JOURNAL_FOLDER.pathIn(store.rootDir),
+      twins: new JournalTwins(host, store.rootDir),
+      space: parts.space,
+      turn,
+      isSyncFlush,
+      onFailed: (error, isInDoubt) => {
+        host.log.warn(
+          { error: messageOf(error) },
+          'could not write the metadata journal; changes stay in memory until it is writable',
+        )
+        this.#hasFailed = true
+        if (isInDoubt) void this.checkpoint()
+      },
+    })
+  }
+
+  get tables(): readonly StoredTable[] {
+    return this.#tables
+  }
+
+  /**
+   * Adds a table before `opening`.
+   * @throws MqError internal if its file name or journal key is invalid or taken
+   */
+  add(table: StoredTable): void {
+    const { fileName, journalKind, requires } = table
+    const refuse = (reason: string): never => {
+      throw new MqError('internal', `cannot register table ${fileName}: ${reason}`)
+    }
+    if (!FILE_NAME.test(fileName)) refuse('its name must have the form NAME.json')
+    if (!JOURNAL_KIND.test(journalKind))
+      refuse(`its journal key must be a digit or a letter other than z, got "${journalKind}"`)
+    // some file systems ignore the case
+    if (this.#tables.some((each) => each.fileName.toLowerCase() === fileName.toLowerCase()))
+      refuse('another table has this name')
+    const other = this.#tableOf(journalKind)
+    if (other) refuse(`its journal key "${journalKind}" belongs to ${other.fileName}`)
+    if (requires) table.beforeSet = () => this.#useFeature?.(requires)
+    this.#tables.push(table)
+    if (!table.isOwn) this.#copied.push(table)
+  }
+
+  /**
+   * Reads the newest valid version of each table, then applies the journal.
+   * @throws MqError storeUnreadable if no version of a file is readable, because the
+   *   broker must not silently begin with an empty table
+   */
+  *opening(): Steps {
+    const isNew = !this.isThere
+    this.#makeDirs()
+    for (const table of this.#tables) yield* this.#files.load(table)
+    const replayed = new Set<StoredTable | undefined>()
+    let lines = 0
+    for (const line of this.#journal.lines()) {
+      const isContent = line[0] === LineKind.CONTENT.charCodeAt(0)
+      replayed.add(isContent ? yield* this.#replayContent(line) : this.#replay(line.toString()))
+      lines++
+      yield
+    }
+    if (lines > 0) this.#host.log.info({ lines }, 'metadata journal replayed')
+    if (replayed.has(undefined))
+      this.#host.log.warn(
+        {},
+        'the metadata journal has changes of a table that this broker does not have; dropping them',
+      )
+    const outdated = lines > 0 ? yield* this.#encodeOutdated(replayed) : []
+    // no more steps: if they were given up, the new journal would stay open
+    const number = this.#journal.begin()
+    // queues use the log without any table, and a start refuses a log without metadata
+    if (isNew) this.#host.disk.syncDirSync(JOURNAL_FOLDER.pathIn(this.#rootDir))
+    if (lines > 0) this.#journal.syncOlderSync(number)
+    for (const [table, pieces] of outdated) this.#writeReplayed(table, pieces)
+    for (const table of this.#tables) table.onChange = (text) => this.#note(table, text)
+    if (this.#changed.size === 0) this.#journal.deleteOlderSync(number)
+    this.#arm()
+  }
+
+  /**
+   * Reads the file of a table before `opening`. After a clean stop, it has all changes.
+   * @throws as `opening`
+   */
+  loadAhead(table: StoredTable): Steps {
+    return this.#files.load(table)
+  }
+
+  /** Returns the files to write after a replay. On a full disk they wait: the start needs the last space. */
+  *#encodeOutdated(replayed: ReadonlySet<unknown>): Steps<(readonly [StoredTable, Buffer[]])[]> {
+    const outdated: (readonly [StoredTable, Buffer[]])[] = []
+    if (this.#files.isDiskTight) {
+      for (const table of this.#tables) if (replayed.has(table)) this.#changed.add(table)
+      this.#hasFailed = true
+      return outdated
+    }
+    for (const table of this.#tables)
+      if (replayed.has(table) || (this.#files.isSmall(table) && !table.isUnused))
+        outdated.push([table, yield* this.#files.encode(table)])
+    return outdated
+  }
+
+  /** A full disk must not prevent the start: only a running broker deletes old messages. */
+  #writeReplayed(table: StoredTable, pieces: readonly Buffer[]): void {
+    try {
+      this.#files.writeSync(table, pieces)
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+      this.#writeFailed([table], error)
+    }
+  }
+
+  #writeFailed(tables: readonly StoredTable[], error: unknown): void {
+    for (const table of tables) this.#changed.add(table)
+    this.#hasFailed = true
+    this.#host.log.warn({ error: messageOf(error) }, 'could not write the metadata files; retrying')
+  }
+
+  #note(table: StoredTable, text: string): void {
+    this.#changed.add(table)
+    if (text === '') {
+      this.#unlined.add(table)
+      return
+    }
+    const isVersion = text === NEW_VERSION
+    const line = isVersion ? versionLineOf(table) : table.journalKind + text
+    this.#journal.add(line, table.syncsAtOnce && !isVersion)
+    if (table.isOwn) return
+    this.changeCount++
+    this.onLine?.(line)
+  }
+
+  /** Called with each change that is a line of the journal. */
+  onLine: ((line: string) => void) | undefined
+  /** Called when a table was written whose changes are not lines of the journal. */
+  onContent: ((fileName: string, content: Buffer) => void) | undefined
+
+  /** The content of all tables that slaves copy, by the name of their file. */
+  contents(): (readonly [string, FastJsonObject])[] {
+    return this.#copied.filter(({ isUnused }) => !isUnused).map((table) => [table.fileName, table.content()])
+  }
+
+  /** Lines with the present versions of the tables that these lines have changed. */
+  versionsAfter(lines: readonly string[]): string[] {
+    const changed = this.#copied.filter(({ journalKind }) => lines.some((line) => line[0] === journalKind))
+    return changed.filter(({ dataVersion }) => dataVersion).map(versionLineOf)
+  }
+
+  /**
+   * Prepares to replace the content of a table with that of the master: see `LargeTable`.
+   * @throws MqError badBody, storeTooNew
+   */
+  *prepare(fileName: string, content: Buffer): Steps<() => void> {
+    const table = this.tableNamed(fileName)
+    if (table.isOwn) return () => undefined
+    const load = yield* prepareLoad(table, content)
+    const line = yield* contentLineOf(table, content)
+    return () => {
+      load()
+      this.#changed.add(table)
+      // a kill may come before the file is written, and older lines must not change the new content
+      this.#addContent(table, line, table.syncsAtOnce)
+    }
+  }
+
+  #addContent(table: StoredTable, line: Buffer, syncsAtOnce: boolean): void {
+    this.#journal.addEncoded(line, syncsAtOnce)
+    this.#taken.set(table, this.#journal.addedBytes)
+  }
+
+  /**
+   * Empties the copied tables that the master has never used, and so does not send. A former master or leader can
+   * have entries there that no other broker got.
+   */
+  clearExcept(fileNames: readonly string[]): void {
+    for (const table of this.#copied) {
+      const content = fileNames.includes(table.fileName) ? undefined : table.clearedContent?.()
+      if (content) runToEnd(this.prepare(table.fileName, fastJsonBytes(content)))()
+    }
+  }
+
+  /**
+   * Runs steps that follow the opening, and saves their changes together at their end. If they fail or are
+   * given up, the tables are incomplete, and nothing is saved any more. A stop while they are saved is like a kill.
+   */
+  *asOneChange(steps: Steps): Steps {
+    this.#journal.isHeld = true
+    yield* steps
+    yield* this.#journal.release()
+  }
+
+  /** @throws MqError storeTooNew if this version does not have the table */
+  tableNamed(fileName: string): StoredTable {
+    return this.#tables.find((each) => each.fileName === fileName) ?? refuseTable(fileName)
+  }
+
+  /** @throws as `tableNamed` */
+  tableChangedBy(line: string): StoredTable {
+    const letter = letterOf(line)
+    return this.#tableOf(letter) ?? refuseTable(`"${letter}"`)
+  }
+
+  /**
+   * Applies a change of the master.
+   * @throws as `tableNamed`
+   */
+  apply(line: string): void {
+    const table = this.tableChangedBy(line)
+    this.#replay(line)
+    this.#changed.add(table)
+    this.#journal.add(line, table.syncsAtOnce)
+  }
+
+  /** Like `apply`, for a line of the master's journal. That also has whole tables, and those that are not copied. */
+  *applySaved(line: Buffer): Steps {
+    const isContent = line[0] === LineKind.CONTENT.charCodeAt(0)
+    const table = this.tableChangedBy(line.toString('latin1', Number(isContent), 2))
+    if (isContent) (yield* this.prepare(table.fileName, line.subarray(2)))()
+    else if (!table.isOwn) this.apply(line.toString())
+  }
+
+  /** @returns the changed table; undefined if this broker does not have it, as after it has left a Raft group */
+  #replay(line: string): StoredTable | undefined {
+    const table = this.#tableOf(letterOf(line))
+    if (!table) return undefined
+    if (line[0] !== LineKind.VERSION) table.replay(copiedString(line.slice(1)))
+    else {
+      const [counter = 0, stateVersion = 0, timestamp = 0] = line.slice(2).split(' ').map(Number)
+      table.dataVersion = { counter, stateVersion, timestamp }
+    }
+    return table
+  }
+
+  /** Like `#replay`, for a line with a whole table. */
+  *#replayContent(line: Buffer): Steps<StoredTable | undefined> {
+    const table = this.#tableOf(line.toString('latin1', 1, 2))
+    const load = table && (yield* prepareLoad(table, line.subarray(2)))
+    load?.()
+    if (table) this.#taken.set(table, 0)
+    return table
+  }
+
+  #tableOf(letter: string | undefined): StoredTable | undefined {
+    return this.#tables.find(({ journalKind }) => journalKind === letter)
+  }
+
+  /** See `MetadataJournal.hasRoom`. Without it, no offset may be confirmed. */
+  get hasRoom(): boolean {
+    return this.#journal.hasRoom(this.#pendingBytes)
+  }
+
+  readonly #pendingBytes = (): number =>
+    this.#tables.reduce((sum, { pendingBytes = 0 }) => sum + pendingBytes, 0)
+
+  /** See `MetadataJournal.ensureSynced`. */
+  ensureSynced(): boolean {
+    return this.#journal.ensureSynced()
+  }
+
+  /**
+   * Passes a result on when the changes so far are as durable as `flushDiskType` requires: at once with ASYNC_FLUSH.
+   * Also does so if the disk fails or hangs.
+   */
+  whenFlushed<Result>(done: (result: Result) => void, result: Result): void {
+    if (this.#waiters) this.#waiters.add(() => done(result))
+    else done(result)
+  }
+
+  /** See `MetadataJournal.syncTest`. */
+  syncTest(): () => boolean {
+    return this.#journal.syncTest()
+  }
+
+  /** Syncs all written lines, also those that are not urgent. */
+  async syncAll(): Promise<void> {
+    if (!(await this.#journal.syncAll())) await this.#checkpointing
+  }
+
+  /** Like `syncAll`. @returns false if changes may be only in memory, as on a full disk */
+  async storeAll(): Promise<boolean> {
+    await this.syncAll()
+    if (this.#isRetry) await this.#checkpointing
+    return !this.#hasFailed || this.#changed.size === 0
+  }
+
+  /** Whether a broker has used this folder before. */
+  get isThere(): boolean {
+    return hasMetadata(this.#host.disk, this.#rootDir)
+  }
+
+  /** For the scrubber. A table whose file or twin is damaged is written again from memory. */
+  async *scrub(): AsyncGenerator<{ bytes: number }, void, void> {
+    for (const table of this.#tables) {
+      await this.#checkpointing
+      const writes = this.#files.writesOf(table)
+      if (!(yield* this.#files.isDamaged(table))) continue
+      await this.#checkpointing
+      if (this.#isStopped || writes !== this.#files.writesOf(table)) continue
+      this.#files.reportRepair(table)
+      this.#changed.add(table)
+      await this.checkpoint()
+    }
+  }
+
+  /** Writes all changes to the JSON files now. */
+  checkpoint(): Promise<void> {
+    return this.#enqueue(true)
+  }
+
+  /** Writes all changes to the JSON files and stops. */
+  async close(): Promise<void> {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    await this.#checkpointing
+    await this.#checkpoint(true)
+    this.#journal.close()
+  }
+
+  /**
+   * Creates the folders and syncs their names. Otherwise a power failure could remove them with
+   * their files.
+   */
+  #makeDirs(): void {
+    const { disk } = this.#host
+    if (disk.statSync(this.#dir)) return
+    disk.mkdirSync(this.#dir)
+    disk.mkdirSync(JOURNAL_FOLDER.pathIn(this.#rootDir))
+    disk.syncDirSync(`${this.#rootDir}/ternmq`)
+    disk.syncDirSync(this.#rootDir)
+  }
+
+  #arm(): void {
+    if (this.#isStopped) return
+    this.#timer = this.#host.clock.after(CHECKPOINT_INTERVAL_MS, () => {
+      void this.#enqueue(false).finally(() => this.#arm())
+    })
+  }
+
+  #enqueue(isForced: boolean): Promise<void> {
+    this.#checkpointing = this.#checkpointing.then(() => this.#checkpoint(isForced))
+    return this.#checkpointing
+  }
+
+  /** Whether the large files must be written too. */
+  get #isDue(): boolean {
+    const large = [...this.#changed].filter((table) => !this.#files.isSmall(table))
+    const fileBytes = large.reduce((sum, table) => sum + this.#files.bytesOf(table), 0)
+    return (
+      (this.#journal.addedBytes - this.#foldedBytes) * FILE_BYTES_PER_JOURNAL_BYTE >= fileBytes ||
+      this.#waits >= WAITS_MAX ||
+      this.#hasFailed
+    )
+  }
+
+  /** Makes all changes durable: in the files, or in journals that stay until large files are due. */
+  async #checkpoint(isForced: boolean): Promise<void> {
+    if (this.#changed.size === 0 || this.#journal.isHeld) return
+    const isWhole = isForced || this.#isDue
+    const tables = [...this.#changed].filter(
+      (table) => isWhole || this.#unlined.has(table) || this.#files.isSmall(table),
+    )
+    this.#waits = isWhole ? 0 : this.#waits + 1
+    if (tables.length === 0 && this.#journal.addedBytes === this.#syncedBytes) return
+    for (const table of tables) this.#changed.delete(table)
+    try {
+      await this.#write(tables, isWhole)
+    } catch (error) {
+      this.#writeFailed(tables, error)
+    }
+  }
+
+  /** @param isWhole whether these are all changed tables, so that the journals can be deleted */
+  async #write(tables: readonly StoredTable[], isWhole: boolean): Promise<void> {
+    // the journals may stay, and a start would replace the new file by their older content
+    for (const table of tables.filter((each) => this.#unlined.has(each) && this.#taken.has(each)))
+      this.#addContent(table, runToEnd(contentLineOf(table, fastJsonBytes(table.content()))), false)
+    // begin a journal first, so that the files include everything in the older journals
+    const continues = this.#journal.mustContinue(() => this.#files.isDiskTight)
+    const number = continues ? this.#journal.number : this.#journal.begin()
+    this.#syncedBytes = this.#journal.addedBytes
+    if (isWhole) {
+      this.#foldedBytes = this.#journal.addedBytes
+      this.#isRetry = this.#hasFailed
+      this.#hasFailed = false
+    }
+    // take the content now, so that the files match the older journals exactly: with newer content, a
+    // power failure could keep only some changes of a turn
+    const contents = tables.map((table) => [table, table.content()] as const)
+    for (const [table, content] of contents) {
+      if (!this.#unlined.delete(table)) continue
+      this.changeCount++
+      this.onContent?.(table.fileName, fastJsonBytes(content))
+    }
+    await this.syncMessages()
+    await (isWhole ? this.#syncOlder(number) : this.#journal.syncOlder(number))
+    // without its end, this journal would undo newer changes in the files
+    if (continues) await this.#journal.syncAll()
+    // a large table that has no space must not hold up the others
+    let areAllWritten = true
+    for (const [table, content] of contents)
+      await this.#files.write(table, content).catch((error) => {
+        if (!isDiskFull(error)) throw error
+        areAllWritten = false
+        this.#writeFailed([table], error)
+      })
+    if (!isWhole || !areAllWritten) return
+    await this.#journal.deleteOlder(number)
+    if (!continues) this.#forgetFolded()
+  }
+
+  #forgetFolded(): void {
+    for (const [table, end] of this.#taken) if (end <= this.#foldedBytes) this.#taken.delete(table)
+  }
+
+  /**
+   * Syncs the log before offsets are written. An offset after a message means that the message was
+   * consumed, sent back or popped. If the offset survived a power failure, but the results in the
+   * log did not, the message would be lost.
+   */
+  async syncMessages(): Promise<void> {
+    let timer: Timer | undefined
+    const late = new Promise<never>((_, reject) => {
+      const giveUp = (): void =>
+        reject(new MqError('internal', `the log was not synced to disk within ${LOG_WAIT_MS_MAX} ms`))
+      timer = this.#host.clock.after(LOG_WAIT_MS_MAX, giveUp)
+    })
+    try {
+      await Promise.race([this.#syncLog(), late])
+    } catch (error) {
+      this.#host.log.warn(
+        { error: messageOf(error) },
+        'writing offsets before the messages are synced to disk',
+      )
+    } finally {
+      timer?.cancel()
+    }
+  }
+
+  /**
+   * Syncs older journals. If that fails, the files are written anyway: without them, a crash could
+   * lose the changes.
+   */
+  async #syncOlder(number: number): Promise<void> {
+    try {
+      await this.#journal.syncOlder(number)
+    } catch (error) {
+      this.#host.log.warn({ error: messageOf(error) }, 'could not sync a metadata journal to disk')
+    }
+  }
+}
+
+function letterOf(line: string): string | undefined {
+  return line[line[0] === LineKind.VERSION ? 1 : 0]
+}
+
+function refuseTable(name: string): never {
+  throw new MqError(
+    'storeTooNew',
+    `this version does not know the table ${name} of its group. Upgrade this broker`,
+  )
+}
+
+function contentLineOf({ journalKind }: StoredTable, content: Buffer): Steps<Buffer> {
+  return encodeLine(LineKind.CONTENT + journalKind, content)
+}
+
+function versionLineOf({ dataVersion = DATA_VERSION_ZERO, journalKind }: StoredTable): string {
+  const { counter, stateVersion, timestamp } = dataVersion
+  return `${LineKind.VERSION}${journalKind}${counter} ${stateVersion} ${timestamp}`
+}
+
+/** Whether a line of the journal changes the content of the table with this letter. */
+export function isLineOf(journalKind: string, line: Buffer): boolean {
+  return line.toString('latin1', 0, 2).replace(LineKind.CONTENT, '').startsWith(journalKind)
+}
+
+/** Whether a broker has used this folder before. */
+export function hasMetadata(disk: Disk, rootDir: string): boolean {
+  return [CONFIG_DIR, JOURNAL_FOLDER.path, TWINS_FOLDER.path].some(
+    (dir) => disk.listSync(`${rootDir}/${dir}`).length > 0,
+  )
+}

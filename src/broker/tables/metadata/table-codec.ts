@@ -1,0 +1,41 @@
+import type { Steps } from '../../../base/steps.ts'
+import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
+import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
+import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { LazyList, mapped } from '../../../protocol/json/lazy-json.ts'
+
+export type Entries<Value, Key> = readonly (readonly [Key, Value])[]
+
+/** The format of a `KeyedTable` in the journal and in its file. Decoders throw MqError badBody. */
+export interface TableCodec<Value, Key = string> {
+  /** @returns a text without line breaks */
+  encodeLine(key: Key, value: Value, isDeleted: boolean): string
+  /** The value of a deleted key is undefined. */
+  decodeLine(text: string): readonly [Key, Value | undefined]
+  encodeFile(entries: Entries<Value, Key>): FastJsonObject
+  /** A table that can be large needs steps. */
+  decodeFile(fields: JsonFields): Entries<Value, Key> | Steps<Entries<Value, Key>>
+}
+
+export interface ValueCodec<Value> {
+  /** @throws MqError badBody */
+  read(fields: JsonFields): Value
+  write(value: Value): FastJsonObject
+}
+
+/** The format for new tables: `{"key":...,"value":{...}}` for each entry. */
+export function jsonEntries<Value>({ read, write }: ValueCodec<Value>): TableCodec<Value> {
+  return {
+    encodeLine: (key, value, isDeleted) => writeFastJson(isDeleted ? { key } : { key, value: write(value) }),
+    decodeLine: (text) => {
+      const fields = JsonFields.ofFile(Buffer.from(text), 'table entry')
+      const value = fields.optionalObject('value')
+      return [fields.text('key'), value && read(value)]
+    },
+    encodeFile: (entries) => ({
+      entries: new LazyList(mapped(entries, ([key, value]) => ({ key, value: write(value) }))),
+    }),
+    decodeFile: (fields) =>
+      fields.readingObjects('entries', (entry) => [entry.text('key'), read(entry.object('value'))] as const),
+  }
+}

@@ -1,0 +1,28 @@
+import type { Steps } from '../../../base/steps.ts'
+import { type JsonBody, JsonFields } from '../../../protocol/json/json-fields.ts'
+
+/** A table that is small enough to be decoded in one turn. */
+export interface SmallTable {
+  /** @throws MqError badBody if the content is incomplete */
+  load(content: JsonBody): void
+}
+
+/** A table that can have very many entries. */
+export interface LargeTable {
+  /**
+   * Decodes new content. The steps change nothing that is saved or shown to clients, so they may be given up,
+   * and the table may be used and changed between them.
+   * @returns replaces the whole content at once
+   * @throws MqError badBody if the content is incomplete
+   */
+  prepare(content: Buffer): Steps<() => void>
+}
+
+export type LoadedTable = (SmallTable | LargeTable) & { readonly fileName: string }
+
+/** `LargeTable.prepare` for any table. The result can throw MqError badBody too. */
+export function* prepareLoad(table: LoadedTable, content: Buffer): Steps<() => void> {
+  if ('prepare' in table) return yield* table.prepare(content)
+  const fields = yield* JsonFields.readingFile(content, table.fileName)
+  return () => table.load(fields)
+}

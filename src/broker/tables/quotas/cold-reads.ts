@@ -1,0 +1,107 @@
+import type { Clock, Host } from '../../../base/host.ts'
+import { isSystemGroup } from '../../../protocol/model/names.ts'
+import { parseColdLimits } from './cold-limits.ts'
+
+/** Settings for reads of old messages. The names are RocketMQ's, except `coldReadThresholds`. */
+export interface ColdSettings {
+  readonly coldDataFlowControlEnable: boolean
+  /** Bytes per period of a group without a limit of its own. */
+  readonly cgColdReadThreshold: number
+  /** Bytes per period of all groups together. */
+  readonly globalColdReadThreshold: number
+  /** See `parseColdLimits`. */
+  readonly coldReadThresholds: string
+  /** Size of the end of the log that is not cold, as a percentage of the machine's memory. */
+  readonly accessMessageInMemoryHotRatio: number
+}
+
+/** What a group has read. */
+interface ColdReader {
+  /** Bytes in this period. */
+  bytes: number
+  /** Wall clock times, for tools. */
+  readonly firstMs: number
+  lastMs: number
+  lastPeriod: number
+}
+
+const PERIOD_MS = 5000
+
+/** A group is forgotten after a minute without cold reads. */
+const PERIODS_KEPT = 12
+
+/**
+ * Counts the bytes that groups read far from the end of the log, and decides when they have read
+ * enough for a period (RocketMQ's ColdDataCgCtrService, without its adaptive limits).
+ */
+export class ColdReads {
+  readonly settings: ColdSettings
+  readonly #clock: Clock
+  readonly #memoryBytes: number
+  readonly #readers = new Map<string, ColdReader>()
+  #period = 0
+  #totalBytes = 0
+  #limitsText = ''
+  #limits: ReadonlyMap<string, number> = new Map()
+
+  constructor(settings: ColdSettings, { clock, memoryBytes }: Pick<Host, 'clock' | 'memoryBytes'>) {
+    this.#memoryBytes = memoryBytes
+    this.settings = settings
+    this.#clock = clock
+  }
+
+  /** Limits of single groups. */
+  get limits(): ReadonlyMap<string, number> {
+    const text = this.settings.coldReadThresholds
+    if (text !== this.#limitsText) this.#limits = parseColdLimits(text)
+    this.#limitsText = text
+    return this.#limits
+  }
+
+  /** What was read in this period, by the groups of the last minute. */
+  get usage(): { readonly totalBytes: number; readonly readers: ReadonlyMap<string, Readonly<ColdReader>> } {
+    this.#renew()
+    return { totalBytes: this.#totalBytes, readers: this.#readers }
+  }
+
+  /** Whether a message is cold at this distance from the end of the log. */
+  isCold(distanceBytes: number): boolean {
+    return distanceBytes > (this.#memoryBytes * this.settings.accessMessageInMemoryHotRatio) / 100
+  }
+
+  /** Counts cold messages that a group has got. */
+  charge(group: string, bytes: number): void {
+    if (isSystemGroup(group)) return
+    this.#renew()
+    const nowMs = this.#clock.nowMs()
+    const reader = this.#readers.get(group) ?? { bytes: 0, firstMs: nowMs, lastMs: 0, lastPeriod: 0 }
+    this.#readers.set(group, reader)
+    reader.bytes += bytes
+    reader.lastMs = nowMs
+    reader.lastPeriod = this.#period
+    this.#totalBytes += bytes
+  }
+
+  /** Whether a group must wait for the next period before it reads more cold messages. */
+  isExhausted(group: string): boolean {
+    this.#renew()
+    const reader = this.#readers.get(group)
+    if (!reader) return false
+    const { cgColdReadThreshold, globalColdReadThreshold } = this.settings
+    return (
+      reader.bytes >= (this.limits.get(group) ?? cgColdReadThreshold) ||
+      this.#totalBytes >= globalColdReadThreshold
+    )
+  }
+
+  #renew(): void {
+    const period = Math.floor(this.#clock.monoMs() / PERIOD_MS)
+    if (period === this.#period) return
+    this.#period = period
+    this.#totalBytes = 0
+    for (const [group, reader] of this.#readers) {
+      reader.bytes = 0
+      if (period - reader.lastPeriod > PERIODS_KEPT) this.#readers.delete(group)
+    }
+  }
+}

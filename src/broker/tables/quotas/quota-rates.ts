@@ -1,0 +1,44 @@
+import { meantGroupOf, meantTopicOf } from '../../../protocol/model/written-names.ts'
+import type { QuotaDirection, QuotaKind, QuotaRate, QuotaRule } from './quota-rules.ts'
+
+/** Finds the rate for a name: that of its own rule, or else that of the longest prefix. */
+export class QuotaRates {
+  readonly #ofNames = new Map<string, QuotaRate>()
+  /** The longest comes first. */
+  readonly #ofPrefixes: readonly { readonly prefix: string; readonly rate: QuotaRate }[]
+
+  constructor(rules: readonly QuotaRule[]) {
+    const ofPrefixes = new Map<string, QuotaRate>()
+    for (const rule of rules) {
+      const isPrefix = rule.name.endsWith('*')
+      const name = isPrefix ? rule.name.slice(0, -1) : rule.name
+      const table = isPrefix ? ofPrefixes : this.#ofNames
+      for (const spelling of [name, meantNameOf(rule.kind, name)]) {
+        const key = keyOf(rule.direction, rule.kind, spelling)
+        // there may be rules for a Kafka name and for its alias
+        const { bytes, messages } = table.get(key) ?? rule
+        table.set(key, { messages: Math.min(messages, rule.messages), bytes: Math.min(bytes, rule.bytes) })
+      }
+    }
+    this.#ofPrefixes = [...ofPrefixes]
+      .map(([prefix, rate]) => ({ prefix, rate }))
+      .sort((one, other) => other.prefix.length - one.prefix.length)
+  }
+
+  /** @param key from `keyOf` */
+  get(key: string): QuotaRate | undefined {
+    const own = this.#ofNames.get(key)
+    if (own) return own
+    for (const { prefix, rate } of this.#ofPrefixes) if (key.startsWith(prefix)) return rate
+    return undefined
+  }
+}
+
+export function keyOf(direction: QuotaDirection, kind: QuotaKind, name: string): string {
+  return `${direction} ${kind}:${name}`
+}
+
+function meantNameOf(kind: QuotaKind, written: string): string {
+  if (kind === 'topic') return meantTopicOf(written)
+  return kind === 'group' ? meantGroupOf(written) : written
+}

@@ -1,0 +1,175 @@
+import { forEachInSteps, type Steps } from '../../../base/steps.ts'
+import type { Contradiction, ContradictionKind } from '../../../protocol/body/consumer-connection.ts'
+import type { ConsumerData } from '../../../protocol/body/heartbeat-data.ts'
+import { crc32Of } from '../../../protocol/bytes/crc32.ts'
+import { isRetryTopic } from '../../../protocol/model/names.ts'
+import { ExpressionType, type SubscriptionData } from '../../../protocol/model/subscription-data.ts'
+import { SUBSCRIBE_ALL } from '../../../protocol/model/tag-expression.ts'
+import type { ClientChannel } from './client-channel.ts'
+
+/**
+ * Clients send a heartbeat every 30 s. After a reconnect, the old connection may still look open.
+ * It does not count as a second member for longer than this.
+ */
+const HEARTBEAT_MS_MAX = 45_000
+
+/** Longer names and filters are cut in texts for people. */
+const SHOWN_LENGTH_MAX = 200
+
+/** A filter with more tags is compared by a checksum, which needs no sorting. */
+const LISTED_TAGS_MAX = 1000
+
+/** Characters of a filter that are read in one step. */
+const STEP_LENGTH = 4096
+
+/** What one member has declared in its heartbeats. */
+export interface Declaration extends Omit<ConsumerData, 'subscriptionDataSet' | 'groupName' | 'unitMode'> {
+  /** Filters by topic, without retry topics. Filters with the same tags have the same text. */
+  readonly filters: ReadonlyMap<string, string>
+}
+
+/** A member of a group, on one connection. */
+export interface DeclaredMember {
+  readonly client: {
+    readonly clientId: string
+    readonly address: string
+    readonly isRelayed?: boolean
+    readonly channel: ClientChannel
+  }
+  readonly declaration: Declaration
+  readonly heartbeatMs: number
+}
+
+type Comparison = (one: Declaration, other: Declaration) => readonly [string, string] | undefined
+
+const TYPES = { CONSUME_ACTIVELY: 'a pull', CONSUME_PASSIVELY: 'a push', CONSUME_POP: 'a pop' } as const
+
+/** Each returns what the two members do, if it differs. */
+const comparisons: readonly (readonly [ContradictionKind, Comparison])[] = [
+  ['topics', differentTopics],
+  ['filter', differentFilters],
+  ['model', by(({ messageModel }) => `is in ${messageModel.toLowerCase()} mode`)],
+  ['type', by(({ consumeType }) => `is ${TYPES[consumeType]} consumer`)],
+  ['start', by(({ consumeFromWhere }) => `starts new queues with ${consumeFromWhere}`)],
+]
+
+/** @param filters the member's previous ones, if this heartbeat has no subscriptions (heartbeat V2) */
+export function* declarationOf(data: ConsumerData, filters?: Declaration['filters']): Steps<Declaration> {
+  const { consumeFromWhere, consumeType, messageModel, subscriptionDataSet } = data
+  return {
+    consumeFromWhere,
+    consumeType,
+    messageModel,
+    filters: filters ?? (yield* filtersOf(subscriptionDataSet)),
+  }
+}
+
+function* filtersOf(subscriptions: readonly SubscriptionData[]): Steps<Declaration['filters']> {
+  const filters = new Map<string, string>()
+  for (const each of subscriptions) {
+    if (!isRetryTopic(each.topic)) filters.set(each.topic, yield* filterText(each))
+    yield
+  }
+  return filters
+}
+
+/** `orders(A || B), payments(*)` */
+export function subscriptionsText({ filters }: Declaration): string {
+  const all = [...filters].map(([topic, filter]) => `${shown(topic)}(${shown(filter)})`)
+  return all.toSorted().join(', ')
+}
+
+/** Returns the differences between the members of a group: for each kind, that of two members. */
+export function contradictionsOf(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
+  // pull consumers declare topics only after their first pull
+  const declared = members.filter(({ declaration }) => declaration.filters.size > 0)
+  const first = declared.find((member) => !isPopper(member)) ?? declared[0] ?? members[0]
+  if (!first) return []
+  const found: Contradiction[] = []
+  for (const [kind, compare] of comparisons)
+    for (const other of members) {
+      const does =
+        other === first || isHarmless(kind, first, other)
+          ? undefined
+          : compare(first.declaration, other.declaration)
+      if (!does) continue
+      found.push({ kind, text: `${nameOf(first)} ${does[0]}, but ${nameOf(other)} ${does[1]}` })
+      break
+    }
+  return [...found, ...sharedId(members, nowMs)]
+}
+
+function isPopper({ client }: DeclaredMember): boolean {
+  return client.channel.popper !== undefined
+}
+
+/** Members that only pop have no start position, and own no queues that they could leave unread. */
+function isHarmless(kind: ContradictionKind, one: DeclaredMember, other: DeclaredMember): boolean {
+  if (kind === 'topics') return isPopper(one) && isPopper(other)
+  return (kind === 'type' || kind === 'start') && (isPopper(one) || isPopper(other))
+}
+
+function sharedId(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
+  const addresses = new Map<string, string>()
+  for (const { client, heartbeatMs } of members) {
+    // a client of a Raft group reaches the leader directly, and through each of the other members
+    if (client.isRelayed || client.channel.popper || nowMs - heartbeatMs > HEARTBEAT_MS_MAX) continue
+    const other = addresses.get(client.clientId)
+    if (other !== undefined) {
+      const text = `the members at ${other} and ${client.address} have the same client id, ${shown(client.clientId)}`
+      return [{ kind: 'clientId', text }]
+    }
+    addresses.set(client.clientId, client.address)
+  }
+  return []
+}
+
+function differentTopics(one: Declaration, other: Declaration): ReturnType<Comparison> {
+  if (other.filters.size === 0) return undefined
+  for (const topic of one.filters.keys())
+    if (!other.filters.has(topic)) return [`subscribes to ${shown(topic)}`, 'does not']
+  for (const topic of other.filters.keys())
+    if (!one.filters.has(topic)) return [`does not subscribe to ${shown(topic)}`, 'does']
+  return undefined
+}
+
+function differentFilters(one: Declaration, other: Declaration): ReturnType<Comparison> {
+  for (const [topic, filter] of one.filters) {
+    const second = other.filters.get(topic) ?? filter
+    if (second !== filter)
+      return [`filters ${shown(topic)} by "${shown(filter)}"`, `filters it by "${shown(second)}"`]
+  }
+  return undefined
+}
+
+function by(textOf: (declaration: Declaration) => string): Comparison {
+  return (one, other) => (textOf(one) === textOf(other) ? undefined : [textOf(one), textOf(other)])
+}
+
+function* filterText({ expressionType, subString }: SubscriptionData): Steps<string> {
+  if (expressionType === ExpressionType.SQL92) return `SQL92: ${subString.trim()}`
+  if (subString === SUBSCRIBE_ALL) return SUBSCRIBE_ALL
+  const tags = new Set<string>()
+  for (let at = 0; at < subString.length; ) {
+    if (at > 0) yield
+    const separator = subString.indexOf('||', at + STEP_LENGTH)
+    const end = separator < 0 ? subString.length : separator
+    for (const tag of subString.slice(at, end).split('||')) tags.add(tag.trim())
+    at = end + 2
+  }
+  tags.delete('')
+  if (tags.size <= LISTED_TAGS_MAX) return [...tags].sort().join(' || ') || SUBSCRIBE_ALL
+  let checksum = 0
+  yield* forEachInSteps(tags, (tag) => {
+    checksum = (checksum + crc32Of(Buffer.from(tag))) >>> 0
+  })
+  return `${tags.size} tags with the checksum ${checksum}`
+}
+
+function nameOf({ client }: DeclaredMember): string {
+  return `${shown(client.clientId)} at ${client.address}`
+}
+
+function shown(text: string): string {
+  return text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text
+}

@@ -1,0 +1,49 @@
+import type { Filter } from './filter-history.ts'
+import type { ConsumerGroup } from './consumer-group.ts'
+
+/** Memory for all groups, in characters. Above it, the oldest entries are removed. */
+const LENGTH_MAX = 2 * 1024 * 1024
+
+/** Size of an entry without its texts. */
+const ENTRY_LENGTH = 128
+
+/** A group with more topics is not kept. */
+const TOPICS_MAX = 256
+
+/** The filters of groups whose last member has left, for operators. They are in memory only. */
+export class LastSubscriptions {
+  readonly #groups = new Map<string, { readonly filters: Map<string, Filter>; readonly length: number }>()
+  #length = 0
+
+  get(group: string, topic: string): Filter | undefined {
+    return this.#groups.get(group)?.filters.get(topic)
+  }
+
+  note({ name, subscriptions }: ConsumerGroup): void {
+    this.forget(name)
+    if (subscriptions.size > TOPICS_MAX) return
+    const filters = new Map<string, Filter>()
+    let length = ENTRY_LENGTH + name.length
+    for (const { topic, expressionType, subString } of subscriptions.values()) {
+      filters.set(topic, { expressionType, subString })
+      length += ENTRY_LENGTH + topic.length + expressionType.length + subString.length
+    }
+    if (length > LENGTH_MAX) return
+    this.#groups.set(name, { filters, length })
+    this.#length += length
+    for (const oldest of this.#groups.keys()) {
+      if (this.#length <= LENGTH_MAX) break
+      this.forget(oldest)
+    }
+  }
+
+  /** A slave learns of a deletion only from the table that it copies. */
+  forgetDeleted(exists: (group: string) => boolean): void {
+    for (const group of this.#groups.keys()) if (!exists(group)) this.forget(group)
+  }
+
+  forget(group: string): void {
+    this.#length -= this.#groups.get(group)?.length ?? 0
+    this.#groups.delete(group)
+  }
+}

@@ -1,0 +1,558 @@
+import { HeapBudget } from '../../../base/heap-budget.ts'
+import type { Clock } from '../../../base/host.ts'
+import type { Steps } from '../../../base/steps.ts'
+import {
+  consumerOffsetsJson,
+  decodeOwnOffsets,
+  type GroupOffsets,
+  type OffsetList,
+  type OwnOffsets,
+  type PopRange,
+  readQueueOffsets,
+} from '../../../protocol/body/consumer-offsets-body.ts'
+import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
+import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import {
+  DATA_VERSION_ZERO,
+  type DataVersion,
+  nextDataVersion,
+  readDataVersion,
+} from '../../../protocol/model/data-version.ts'
+import type { SubscriptionData } from '../../../protocol/model/subscription-data.ts'
+import { QueueTraffic } from '../../tables/counts/queue-traffic.ts'
+import type { Traffic } from '../../tables/counts/traffic.ts'
+import { FilterHistory } from '../clients/filter-history.ts'
+import type { LargeMetadataTable } from '../../tables/metadata/metadata.ts'
+import type { OffsetMetadata } from './offset-metadata.ts'
+import { QueueActivity } from './queue-activity.ts'
+import { ResetCounts } from './reset-counts.ts'
+import { StateIndex } from './state-index.ts'
+
+/** An estimate of the offsets and counters of a group in a topic with a few queues. */
+const STATE_BYTES = 1536
+
+/** Maximum size of a commit's line in the journal, without its names. */
+const LINE_NUMBERS_BYTES = 80
+
+const UNKNOWN = -1
+
+interface CommitListener {
+  /** Called before a commit lowers the offset of a queue. */
+  rewinding(offsets: GroupTopicState, queueId: number): void
+  committed(offsets: GroupTopicState, queueId: number): void
+}
+
+/**
+ * State of one group in one topic. Hot paths keep a reference: the object stays the same until the
+ * group or topic is deleted.
+ */
+export class GroupTopicState {
+  readonly group: string
+  readonly topic: string
+  isDeleted = false
+  /** Commits of a first or a lower offset since the broker's start. Only their loss can skip messages. */
+  startCount = 0
+  /** The group's subscription according to its pulls and pops: see `rememberSubscription`. */
+  implicitSubscription: Pick<SubscriptionData, 'expressionType' | 'subString' | 'subVersion'> | undefined
+  /** Fetched messages. */
+  readonly gets = new QueueTraffic()
+  readonly activity = new QueueActivity()
+  readonly filters = new FilterHistory()
+  /** Messages returned for a retry. Undefined if there were none. */
+  backs: Traffic | undefined
+  /** Messages that became dead letters. Undefined if there were none. */
+  deadLetters: Traffic | undefined
+  /** Acknowledged pops, and check points of pops. Undefined if there were none. */
+  acks: Traffic | undefined
+  checkPoints: Traffic | undefined
+  /**
+   * Range in which the group holds popped messages, by queue id. Used by recovery if the revive log
+   * is damaged.
+   */
+  popRanges: Map<number, PopRange> | undefined
+  /** See `rewoundFrom`. The table's file has them, and a replay of the journal derives the later ones. */
+  rewinds: Map<number, number> | undefined
+  /**
+   * Messages that were delivered again by pulls, for example after a rebalance (R13, issue
+   * apache/rocketmq#2837).
+   */
+  redeliveredCount = 0
+  /** Pulls with an offset outside the queue (R12, issue apache/rocketmq#351). */
+  outOfRangeCount = 0
+  /** If pops have set it, gets each queue whose offset changes: see `UnreadQueues`. */
+  changedQueues: Set<number> | undefined
+  /**
+   * Offset of the last pull, by queue id. The client is processing the messages between the
+   * committed offset and this one.
+   */
+  readonly #pulled: number[] = []
+  /** End offset of the delivered messages, by queue id. */
+  readonly #deliveredEnds: number[] = []
+  /** See `began`. */
+  #begins: Map<number, number> | undefined
+  #offsets: number[] = []
+  /** The last result of `frozen`, until the next change. It shares `#offsets`. */
+  #frozen: GroupOffsets | undefined
+  readonly #listener: CommitListener | undefined
+
+  constructor(group: string, topic: string, listener?: CommitListener) {
+    this.group = group
+    this.topic = topic
+    this.#listener = listener
+  }
+
+  /** Next offset to consume, by queue id. `UNKNOWN` or a hole if none was committed. */
+  get offsets(): readonly number[] {
+    return this.#offsets
+  }
+
+  /** Returns the present offsets. Later commits leave them as they are. */
+  frozen(): GroupOffsets {
+    this.#frozen ??= { group: this.group, topic: this.topic, offsets: this.#offsets }
+    return this.#frozen
+  }
+
+  /** Stores an offset without a line in the journal. */
+  set(queueId: number, offset: number): void {
+    const highest = Math.max(this.#offsets[queueId] ?? 0, this.rewoundFrom(queueId))
+    if (highest > Math.max(offset, 0)) {
+      this.rewinds ??= new Map()
+      this.rewinds.set(queueId, highest)
+    } else this.rewinds?.delete(queueId)
+    if (this.#frozen) this.#offsets = this.#offsets.slice()
+    this.#frozen = undefined
+    putOffset(this.#offsets, queueId, offset)
+  }
+
+  /** Replaces all offsets, and forgets the pop ranges and rewinds, without a line in the journal. */
+  replace(offsets: number[]): void {
+    this.#offsets = offsets
+    this.#frozen = undefined
+    this.popRanges = undefined
+    this.rewinds = undefined
+    this.changedQueues = undefined
+  }
+
+  /** @returns undefined if the group has not committed an offset in this queue */
+  get(queueId: number): number | undefined {
+    const offset = this.#offsets[queueId] ?? UNKNOWN
+    return offset === UNKNOWN ? undefined : offset
+  }
+
+  /** Records the offset of a pull. */
+  notePull(queueId: number, offset: number): void {
+    const before = this.#pulled[queueId] ?? UNKNOWN
+    if (before === UNKNOWN || offset < before) this.noteStart(queueId, offset)
+    while (this.#pulled.length < queueId) this.#pulled.push(UNKNOWN)
+    this.#pulled[queueId] = offset
+  }
+
+  /** Called when the group starts to read a queue, or goes back in it. */
+  noteStart(queueId: number, offset: number): void {
+    this.filters.wentBack(queueId, offset)
+    const began = this.began(queueId)
+    if (began === undefined ? this.get(queueId) !== undefined : began <= offset) return
+    this.#begins ??= new Map()
+    this.#begins.set(queueId, offset)
+  }
+
+  /** Returns the lowest offset that the group has read. Undefined if it began before the broker's start. */
+  began(queueId: number): number | undefined {
+    return this.#begins?.get(queueId)
+  }
+
+  /** Returns the offset of the group's last pull. 0 if it has not pulled since the start. */
+  pulled(queueId: number): number {
+    return Math.max(this.#pulled[queueId] ?? 0, 0)
+  }
+
+  /**
+   * Records the delivery of a range of offsets.
+   * @returns how many of them were delivered before
+   */
+  noteDelivered(queueId: number, from: number, end: number): number {
+    while (this.#deliveredEnds.length < queueId) this.#deliveredEnds.push(0)
+    const before = this.#deliveredEnds[queueId] ?? 0
+    this.#deliveredEnds[queueId] = Math.max(before, end)
+    return Math.max(Math.min(before, end) - from, 0)
+  }
+
+  /**
+   * Called when the group was moved to another offset. Later deliveries then do not count as
+   * repeated.
+   */
+  forgetDelivered(queueId: number): void {
+    if (queueId < this.#deliveredEnds.length) this.#deliveredEnds[queueId] = 0
+  }
+
+  /**
+   * Stores an offset. It may be lower than the previous one, because clients rewind by committing a
+   * lower offset.
+   */
+  commit(queueId: number, offset: number): void {
+    const before = this.#offsets[queueId]
+    if (before === offset) return
+    if (offset < (before ?? UNKNOWN)) this.#listener?.rewinding(this, queueId)
+    if (before === undefined || before === UNKNOWN || offset < before) this.startCount++
+    this.set(queueId, offset)
+    this.changedQueues?.add(queueId)
+    this.#listener?.committed(this, queueId)
+  }
+
+  /** Returns the highest offset from which the group has gone back. 0 once it has reached that again. */
+  rewoundFrom(queueId: number): number {
+    return this.rewinds?.get(queueId) ?? 0
+  }
+
+  /**
+   * Sets a range of `popRanges`. Undefined if the group holds no messages of the queue. The change
+   * is written to the journal with the next commit.
+   */
+  setPopRange(queueId: number, range: PopRange | undefined): void {
+    setPopRange(this, queueId, range)
+    this.#listener?.committed(this, queueId)
+  }
+}
+
+/**
+ * Consumer offsets of all groups, as in RocketMQ's ConsumerOffsetManager and consumerOffset.json.
+ * Commits are written to the journal before the responses of the turn are sent. If a queue has
+ * several commits in one turn, only the last is written, and each from which the group goes back.
+ */
+export class ConsumerOffsets implements LargeMetadataTable {
+  readonly fileName = 'consumerOffset.json'
+  readonly about = 'committed offsets'
+  readonly journalKind = 'o'
+  readonly syncsAtOnce = false
+  /** Set by a protocol whose commits have a text. */
+  metadata: OffsetMetadata | undefined
+  onChange: (text: string) => void = () => undefined
+  dataVersion: DataVersion = DATA_VERSION_ZERO
+  readonly #clock: Clock
+  readonly #memory: HeapBudget
+  readonly #addWork: (callback: () => void) => void
+  /** By `topic@group`. */
+  readonly #offsets = new Map<string, GroupTopicState>()
+  readonly #byGroup = new StateIndex<GroupTopicState>()
+  readonly #byTopic = new StateIndex<GroupTopicState>()
+  /** The last state that `of` has found. It saves making the key. */
+  #last: GroupTopicState | undefined
+  /** Queues with commits in this turn. */
+  #committed = new Map<GroupTopicState, Set<number>>()
+  /** Of the lines for `#committed`. */
+  pendingBytes = 0
+  /**
+   * Pending resets by an admin, by `topic@group` and queue id. The next pull of the queue returns
+   * the new offset (server-side reset).
+   */
+  readonly #resets = new Map<string, Map<number, number>>()
+  readonly #resetCounts = new ResetCounts()
+
+  /** @param addWork see `Turn.addWork` */
+  constructor(clock: Clock, addWork: (callback: () => void) => void, memory: HeapBudget = new HeapBudget()) {
+    this.#memory = memory
+    this.#clock = clock
+    this.#addWork = addWork
+  }
+
+  /** Returns the state of a group in a topic. Creates it if necessary. */
+  of(group: string, topic: string): GroupTopicState {
+    const last = this.#last
+    if (last && last.group === group && last.topic === topic && !last.isDeleted) return last
+    const key = keyOf(topic, group)
+    this.#last = this.#offsets.get(key)
+    if (this.#last) return this.#last
+    const offsets = new GroupTopicState(group, topic, this.#listener)
+    this.#offsets.set(key, offsets)
+    this.#byGroup.add(offsets.group, offsets)
+    this.#byTopic.add(offsets.topic, offsets)
+    return offsets
+  }
+
+  /** Like `of`, for a request of a client. @throws MqError outOfMemory */
+  forUse(group: string, topic: string): GroupTopicState {
+    const last = this.#last
+    if (!last || last.group !== group || last.topic !== topic || last.isDeleted) {
+      this.#last = this.find(group, topic)
+      // like a connection's own state, because the first commit in a topic must work in a full broker too
+      if (!this.#last) this.#memory.admit('groups', STATE_BYTES, { isTransient: true })
+    }
+    return this.of(group, topic)
+  }
+
+  get memoryBytes(): number {
+    return this.#offsets.size * STATE_BYTES
+  }
+
+  /** Same as `of`, but does not create the state. */
+  find(group: string, topic: string): GroupTopicState | undefined {
+    return this.#offsets.get(keyOf(topic, group))
+  }
+
+  /** Returns the states of all groups in all topics. */
+  all(): Iterable<GroupTopicState> {
+    return this.#offsets.values()
+  }
+
+  /** Returns the topics in which a group has offsets. */
+  topicsOf(group: string): string[] {
+    return [...this.#byGroup.of(group)].filter((each) => each.offsets.length > 0).map(({ topic }) => topic)
+  }
+
+  /** Returns the groups that have offsets in a topic. */
+  groupsOf(topic: string): string[] {
+    return [...this.#byTopic.of(topic)].filter((each) => each.offsets.length > 0).map(({ group }) => group)
+  }
+
+  /** The states of all groups in a topic, also those without offsets. */
+  statesOf(topic: string): Iterable<GroupTopicState> {
+    return this.#byTopic.of(topic)
+  }
+
+  /** Frees a state without offsets. It is in no file, so nothing is written. */
+  release(state: GroupTopicState): void {
+    this.#forget(keyOf(state.topic, state.group), state)
+  }
+
+  /** Deletes the offsets of one group in one topic. */
+  delete(offsets: GroupTopicState): void {
+    const key = keyOf(offsets.topic, offsets.group)
+    this.#forget(key, offsets)
+    this.#changed(`-${key}`)
+  }
+
+  groupDeleted(group: string, isOffsetsToo: boolean): void {
+    if (isOffsetsToo) for (const offsets of [...this.#byGroup.of(group)]) this.delete(offsets)
+    // drops what the group has committed at slaves until now, which would create it again
+    this.#countDeletion(keyOf('', group))
+  }
+
+  topicDeleted(topic: string): void {
+    for (const offsets of [...this.#byTopic.of(topic)]) this.delete(offsets)
+    this.#countDeletion(keyOf(topic, ''))
+  }
+
+  #countDeletion(key: string): void {
+    this.#changed(`-${key} ${this.#resetCounts.addForAll(key)}`)
+  }
+
+  /**
+   * Resets an offset. The group's next pull of the queue returns the new offset, whatever offset it
+   * requests.
+   */
+  reset(group: string, topic: string, queueId: number, offset: number): void {
+    this.of(group, topic).commit(queueId, offset)
+    this.of(group, topic).changedQueues?.add(queueId)
+    const key = keyOf(topic, group)
+    const queues = this.#resets.get(key) ?? new Map<number, number>()
+    this.#resets.set(key, queues.set(queueId, offset))
+    this.#changed(`!${key} ${queueId} ${offset} ${this.#resetCounts.add(key)}`)
+  }
+
+  /** See `ResetCounts`. */
+  resetCountOf(group: string, topic: string): number {
+    return this.#resetCounts.of(keyOf(topic, group))
+  }
+
+  /** Deletes a group's offset in a queue, as if it had never committed one. */
+  forget(group: string, topic: string, queueId: number): void {
+    this.takeReset(group, topic, queueId)
+    this.of(group, topic).commit(queueId, UNKNOWN)
+  }
+
+  /** Writes a commit of this turn to the journal at once, so that it precedes the lines that depend on it. */
+  noteCommitNow(offsets: GroupTopicState, queueId: number): void {
+    if (this.#committed.get(offsets)?.has(queueId)) this.onChange(commitLineOf(offsets, queueId))
+  }
+
+  /** Whether a reset is pending for the next pull of the queue. Until then, commits are ignored. */
+  hasReset(group: string, topic: string, queueId: number): boolean {
+    return this.#resets.size > 0 && this.#resets.get(keyOf(topic, group))?.has(queueId) === true
+  }
+
+  /** Removes and returns the pending reset of a queue, if any. */
+  takeReset(group: string, topic: string, queueId: number): number | undefined {
+    if (this.#resets.size === 0) return undefined
+    const queues = this.#resets.get(keyOf(topic, group))
+    const offset = queues?.get(queueId)
+    if (offset === undefined) return undefined
+    this.#takenReset(keyOf(topic, group), queueId)
+    this.#changed(`.${keyOf(topic, group)} ${queueId}`)
+    return offset
+  }
+
+  /** Returns all offsets. Later commits leave them as they are. */
+  list(): OffsetList {
+    return {
+      dataVersion: this.dataVersion,
+      entries: [...this.#offsets.values()].map((each) => each.frozen()),
+    }
+  }
+
+  *prepare(content: Buffer): Steps<() => void> {
+    // states without offsets are in no file and in no response, so they can be created ahead
+    const loaded = new Map<GroupTopicState, number[]>()
+    const fields = yield* JsonFields.readingFile(content, this.fileName, {
+      groupTopicMap: () => undefined,
+      offsetTable: (key, value, path) => {
+        const offsets: number[] = []
+        for (const [queueId, offset] of readQueueOffsets(value, path)) putOffset(offsets, queueId, offset)
+        const state = this.#ofKey(key)
+        if (state) loaded.set(state, offsets)
+      },
+    })
+    const dataVersion = readDataVersion(fields.optionalObject('dataVersion'))
+    const own = decodeOwnOffsets(fields)
+    return () => {
+      this.#replaceOffsets(loaded)
+      this.#resets.clear()
+      this.dataVersion = dataVersion
+      this.#loadOwn(own)
+    }
+  }
+
+  /** Keeps the states, because a slave loads the table repeatedly, and requests refer to them. */
+  #replaceOffsets(loaded: Map<GroupTopicState, number[]>): void {
+    loaded.forEach((offsets, state) => {
+      if (state.isDeleted) {
+        loaded.delete(state)
+        // the loop reaches this entry too
+        loaded.set(this.of(state.group, state.topic), offsets)
+      } else state.replace(offsets)
+    })
+    if (loaded.size === this.#offsets.size) return
+    this.#offsets.forEach((state, key) => {
+      if (loaded.has(state)) return
+      state.replace([])
+      this.#forget(key, state)
+    })
+  }
+
+  #loadOwn(own: OwnOffsets): void {
+    this.#resetCounts.load(own)
+    for (const [key, queues] of own.resets) this.#resets.set(key, new Map(queues))
+    for (const [key, queues] of own.rewinds) {
+      const offsets = this.#ofKey(key)
+      if (offsets) offsets.rewinds = new Map(queues)
+    }
+    for (const [key, queues] of own.popRanges) {
+      const offsets = this.#ofKey(key)
+      if (offsets) offsets.popRanges = new Map(queues)
+    }
+  }
+
+  replay(text: string): void {
+    const [key = '', queueId, offset, ...rest] = text.slice(1).split(' ')
+    const at = key.indexOf('@')
+    const [topic, group] = [key.slice(0, at), key.slice(at + 1)]
+    if (text[0] === '-') {
+      const known = this.#offsets.get(key)
+      if (known) this.#forget(key, known)
+      // the second field of a deletion is its count
+      this.#resetCounts.add(key, Number(queueId ?? 0))
+      this.#resets.delete(key)
+    } else if (text[0] === '.') this.#takenReset(key, Number(queueId))
+    else if (text[0] === '!') {
+      this.#resets.set(key, (this.#resets.get(key) ?? new Map()).set(Number(queueId), Number(offset)))
+      // lines of earlier versions have no count
+      this.#resetCounts.add(key, Number(rest[0] ?? 0))
+    } else {
+      const [popFrom, popEnd] = rest
+      const offsets = this.of(group, topic)
+      offsets.set(Number(queueId), Number(offset))
+      const range = popEnd === undefined ? undefined : { from: Number(popFrom), end: Number(popEnd) }
+      setPopRange(offsets, Number(queueId), range)
+    }
+    this.#renewVersion()
+  }
+
+  content(): FastJsonObject {
+    const popRanges = new Map<string, ReadonlyMap<number, PopRange>>()
+    const rewinds = new Map<string, ReadonlyMap<number, number>>()
+    for (const { group, popRanges: ranges, rewinds: queues, topic } of this.#offsets.values()) {
+      if (queues?.size) rewinds.set(keyOf(topic, group), new Map(queues))
+      if (ranges?.size)
+        popRanges.set(
+          keyOf(topic, group),
+          new Map(Array.from(ranges, ([queueId, range]) => [queueId, { ...range }])),
+        )
+    }
+    const resets = new Map(Array.from(this.#resets, ([key, queues]) => [key, new Map(queues)]))
+    return consumerOffsetsJson(this.list(), { resets, popRanges, rewinds, ...this.#resetCounts.fields })
+  }
+
+  #ofKey(key: string): GroupTopicState | undefined {
+    const at = key.indexOf('@')
+    return at < 0 ? undefined : this.of(key.slice(at + 1), key.slice(0, at))
+  }
+
+  #takenReset(key: string, queueId: number): void {
+    const queues = this.#resets.get(key)
+    queues?.delete(queueId)
+    if (queues?.size === 0) this.#resets.delete(key)
+  }
+
+  #changed(text: string): void {
+    this.#renewVersion()
+    this.onChange(text)
+  }
+
+  #renewVersion(): void {
+    this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())
+  }
+
+  #forget(key: string, offsets: GroupTopicState): void {
+    offsets.isDeleted = true
+    this.#offsets.delete(key)
+    this.#byGroup.delete(offsets.group, offsets)
+    this.#byTopic.delete(offsets.topic, offsets)
+    this.#committed.delete(offsets)
+    this.#resets.delete(key)
+  }
+
+  readonly #listener: CommitListener = {
+    rewinding: (offsets, queueId) => this.noteCommitNow(offsets, queueId),
+    committed: (offsets, queueId) => {
+      if (this.#committed.size === 0) this.#addWork(this.#noteCommits)
+      const queues = this.#committed.get(offsets)
+      if (!queues?.has(queueId))
+        this.pendingBytes += offsets.topic.length + offsets.group.length + LINE_NUMBERS_BYTES
+      if (queues) queues.add(queueId)
+      else this.#committed.set(offsets, new Set([queueId]))
+    },
+  }
+
+  /** Writes the commits of this turn to the journal, which is flushed in the same turn. */
+  readonly #noteCommits = (): void => {
+    const committed = this.#committed
+    this.#committed = new Map()
+    this.pendingBytes = 0
+    if (committed.size > 0) this.#renewVersion()
+    const monoMs = this.#clock.monoMs()
+    for (const [offsets, queueIds] of committed)
+      for (const queueId of queueIds) {
+        offsets.activity.moved(queueId, monoMs)
+        this.onChange(commitLineOf(offsets, queueId))
+      }
+  }
+}
+
+function commitLineOf({ group, offsets, popRanges, topic }: GroupTopicState, queueId: number): string {
+  const popped = popRanges?.get(queueId)
+  const line = `+${keyOf(topic, group)} ${queueId} ${offsets[queueId] ?? UNKNOWN}`
+  return popped ? `${line} ${popped.from} ${popped.end}` : line
+}
+
+function keyOf(topic: string, group: string): string {
+  return `${topic}@${group}`
+}
+
+function putOffset(offsets: number[], queueId: number, offset: number): void {
+  while (offsets.length < queueId) offsets.push(UNKNOWN)
+  offsets[queueId] = offset
+}
+
+function setPopRange(offsets: GroupTopicState, queueId: number, range: PopRange | undefined): void {
+  if (range) offsets.popRanges = (offsets.popRanges ?? new Map<number, PopRange>()).set(queueId, range)
+  else offsets.popRanges?.delete(queueId)
+}

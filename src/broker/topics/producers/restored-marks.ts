@@ -1,0 +1,56 @@
+// The file `ternmq/restored-marks`: the end of the log in its first line, then `topic queueId offset` in each.
+
+import type { Disk } from '../../../base/host.ts'
+import { StateFile } from '../../../base/store-file.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+
+export const RESTORED_MARKS_FILE = new StateFile<readonly string[]>('ternmq/restored-marks', {
+  about:
+    'left by a restore until the log has grown: the first record of an idempotent producer in each queue',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
+  backup: 'leftOut',
+  codec: {
+    encode: (lines) => Buffer.from(lines.join('\n')),
+    decode: (content) => content.toString().split('\n'),
+  },
+})
+
+/**
+ * Notes the first mark of each queue while a restore builds the queues. The tables of a backup are older than the
+ * end of its log, so they can lack a queue with marks. After a kill the recovery finds such a queue, but a restored
+ * store needs no recovery.
+ * @returns a function that saves the marks, when the store has opened
+ */
+export function noteRestoredMarks(disk: Disk, store: MessageStore): () => void {
+  const firsts = new Map<object, string>()
+  store.onMark = (queue, offset) => {
+    if (!firsts.has(queue)) firsts.set(queue, `${queue.topic} ${queue.queueId} ${offset}`)
+  }
+  return () => {
+    if (firsts.size > 0)
+      RESTORED_MARKS_FILE.in(disk, store.settings.rootDir).replaceSync([
+        `${store.log.end}`,
+        ...firsts.values(),
+      ])
+  }
+}
+
+/**
+ * Reports these marks as a recovery would. Each start repeats that until the log has grown, because a kill can
+ * come before the table of the producers is saved.
+ * @throws the disk's error
+ */
+export function replayRestoredMarks(disk: Disk, store: MessageStore): void {
+  const [logEnd, ...lines] = RESTORED_MARKS_FILE.in(disk, store.settings.rootDir).read() ?? []
+  if (logEnd === undefined) return
+  if (store.log.end > Number(logEnd)) {
+    RESTORED_MARKS_FILE.deleteIn(disk, store.settings.rootDir)
+    return
+  }
+  for (const line of lines) {
+    const [topic = '', queueId, offset] = line.split(' ')
+    const queue = store.queues.existing(topic, Number(queueId))
+    if (queue) store.onMark(queue, Number(offset))
+  }
+}

@@ -1,0 +1,21 @@
+import type { Disk } from '../../../base/host.ts'
+import { replaceAloneSync } from '../../../base/lone-file.ts'
+import { StoreFile } from '../../../base/store-file.ts'
+import { CAUGHT_UP_FILE } from './caught-up.ts'
+
+export const LOSS_MARK_FILE = new StoreFile('ternmq/lost-messages', {
+  about: 'left by a rebuild that has found damage, until a broker accepts messages',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
+  backup: 'leftOut',
+})
+
+/**
+ * Makes the next broker act as if its own start had found damage. Only a broker can tell clients of that.
+ * @throws the disk's error
+ */
+export function markLoss(disk: Disk, rootDir: string): void {
+  disk.mkdirSync(`${rootDir}/ternmq`)
+  CAUGHT_UP_FILE.deleteIn(disk, rootDir)
+  replaceAloneSync(disk, LOSS_MARK_FILE.pathIn(rootDir), Buffer.alloc(0))
+}

@@ -1,0 +1,65 @@
+import { isRetryTopic } from '../../../protocol/model/names.ts'
+import { ownerIn } from '../../../protocol/model/retry-owner.ts'
+import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import type { QueueViews } from '../view/queue-views.ts'
+import type { RetryOwners } from './retry-owners.ts'
+import { scanned } from './retry-record.ts'
+
+/** Maximum number of records that one count reads. The next count continues after them. */
+const READ_MAX = 1024
+
+interface Parts {
+  readonly views: QueueViews
+  readonly retryOwners: RetryOwners
+}
+
+/** A range of a queue whose records have been read for a group. */
+interface Counted {
+  readonly from: number
+  end: number
+  /** Offset of the group's first retry, or `end`. */
+  next: number
+  foreignCount: number
+}
+
+const countedByQueue = new WeakMap<ConsumeQueue, Map<string, Counted>>()
+
+/**
+ * Subtracts the retries of other owners from the lag of a group. `next` is the offset of its first own one.
+ * @returns undefined if there is nothing to subtract, as in all topics that are not shared
+ * @throws the disk's error
+ */
+export function ownLagIn(
+  parts: Parts,
+  group: string,
+  queue: ConsumeQueue,
+  lag: number,
+): Promise<{ lag: number; next: number }> | undefined {
+  if (lag === 0 || !isRetryTopic(queue.topic) || !ownerIn(queue.topic, group)) return undefined
+  const isShared = parts.retryOwners.candidatesOf(queue.topic).some((owner) => owner.group !== group)
+  return isShared ? count(parts, group, queue, lag) : undefined
+}
+
+async function count(
+  { retryOwners, views }: Parts,
+  group: string,
+  queue: ConsumeQueue,
+  lag: number,
+): Promise<{ lag: number; next: number }> {
+  const byGroup = countedByQueue.get(queue) ?? new Map<string, Counted>()
+  countedByQueue.set(queue, byGroup)
+  const [known, from, view] = [byGroup.get(group), queue.maxOffset - lag, views.of(queue)]
+  const isValid = known?.from === from && known.end <= queue.maxOffset
+  // a copy, because a report and a scrape can count at the same time
+  const counted = isValid ? { ...known } : { from, end: from, next: from, foreignCount: 0 }
+  for (const end = Math.min(counted.end + READ_MAX, queue.maxOffset); counted.end < end; counted.end++) {
+    if (view.isRemote(counted.end)) break
+    const bytes = await view.recordAt(counted.end)
+    const record = bytes && scanned(bytes)
+    if (!record || retryOwners.ownersOf(record).some((owner) => owner.group === group)) continue
+    counted.foreignCount++
+    if (counted.next === counted.end) counted.next++
+  }
+  byGroup.set(group, counted)
+  return { lag: lag - counted.foreignCount, next: counted.next }
+}

@@ -1,0 +1,65 @@
+import { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { ownerIn } from '../../../protocol/model/retry-owner.ts'
+import type { MessageReader } from '../../../store/read/message-reader.ts'
+import type { MessageFilter, ReadRequest, ReadStatus } from '../../../store/read/read-request.ts'
+import type { QueueView } from '../view/queue-view.ts'
+import type { RetryOwners } from './retry-owners.ts'
+import { scanned } from './retry-record.ts'
+
+/** Steps of finding the owner of a record. */
+const OWNER_STEPS = 80
+
+const scan = new RecordScan()
+
+/**
+ * Like `QueueView.read`, for a queue of a retry topic. A group gets only its own retries, and the filter of
+ * the request sees no others. Readers from whom the name is not derived, such as tools, get all records.
+ */
+export function readRetries(
+  owners: RetryOwners,
+  group: string,
+  view: QueueView,
+  request: ReadRequest,
+  into: MessageReader,
+): ReadStatus {
+  if (!ownerIn(view.queue.topic, group)) return view.read(request, into)
+  const filter = new OwnerFilter(owners, group, request.filter)
+  const status = view.read({ ...request, filter }, into)
+  if (filter.untraced.length === 0) return status
+  return into.readBlock(() => owners.trace(filter.untraced), request, view)
+}
+
+class OwnerFilter implements MessageFilter {
+  /** Log offsets of records whose owner is not known yet. If there are any, the read must be repeated. */
+  readonly untraced: number[] = []
+  readonly #owners: RetryOwners
+  readonly #group: string
+  readonly #next: MessageFilter | undefined
+
+  constructor(owners: RetryOwners, group: string, next: MessageFilter | undefined) {
+    this.#owners = owners
+    this.#group = group
+    this.#next = next
+  }
+
+  /** The caller waits for the share of the budget that its own filter has, so this one must have the same. */
+  get steps(): number {
+    return this.#next?.steps ?? OWNER_STEPS
+  }
+
+  mayMatch(tagsCode: number): boolean {
+    return this.#next?.mayMatch(tagsCode) ?? true
+  }
+
+  matchesRecord(source: Buffer, at: number, end: number): boolean {
+    const record = scanned(source, at, scan)
+    if (!record) return false
+    const owners = this.#owners.knownOwnersOf(record)
+    if (!owners) this.untraced.push(record.physicalOffset)
+    const owner = owners?.find(this.#isReader)
+    if (!owner || this.untraced.length > 0 || this.#owners.isObsolete(record, owner)) return false
+    return this.#next?.matchesRecord?.(source, at, end) ?? true
+  }
+
+  readonly #isReader = ({ group }: { readonly group: string }): boolean => group === this.#group
+}

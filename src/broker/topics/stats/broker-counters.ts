@@ -1,0 +1,110 @@
+import type { Clock } from '../../../base/host.ts'
+
+/** Milliseconds between two samples. */
+export const SAMPLE_INTERVAL_MS = 10_000
+
+/** Windows for rates, in samples: 10 s, 60 s, 600 s (StoreStatsService). */
+const WINDOWS_SAMPLES = [1, 6, 60] as const
+
+/** Counters for which rates are available. */
+export type RatedCounter =
+  | 'put'
+  | 'copied'
+  | 'fetched'
+  | 'pullsFound'
+  | 'pullsMissed'
+  | 'timersIn'
+  | 'timersOut'
+
+type Sample = Readonly<Record<RatedCounter | 'monoMs', number>>
+
+/** Messages since the start, without those of RocketMQ's system topics. */
+interface UserTotals {
+  readonly put: number
+  readonly fetched: number
+}
+
+const NOTHING: UserTotals = { put: 0, fetched: 0 }
+
+/**
+ * Counters of the whole broker since its start. Hot paths only add numbers. Rates come from samples
+ * taken every ten seconds.
+ */
+export class BrokerCounters {
+  /** Stored messages. */
+  put = 0
+  /** Bytes of stored messages in the commit log. */
+  putRecordBytes = 0
+  /** Messages that the store has refused. */
+  putFailed = 0
+  /** Messages sent to consumers. */
+  fetched = 0
+  /** Pulls that found messages, and pulls that did not. */
+  pullsFound = 0
+  pullsMissed = 0
+  /**
+   * Timer messages added to the timer index, and timer messages delivered or stored again from it.
+   */
+  timersIn = 0
+  timersOut = 0
+  /** Messages skipped because they could not be delivered and must not block others (R14). */
+  skipped = 0
+  /** Longest time that a pull has waited for the disk, in whole milliseconds. */
+  loadMsMax = 0
+  /** `put` and `fetched` without the messages of RocketMQ's system topics. */
+  userPut = 0
+  userFetched = 0
+  readonly #clock: Clock
+  /** Newest last. */
+  readonly #samples: Sample[] = []
+  #today = -1
+  #yesterdayMorning = NOTHING
+  #todayMorning = NOTHING
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /**
+   * Takes a sample. Called at the start and then every `SAMPLE_INTERVAL_MS`.
+   * @param copied number of messages that a slave has copied from its master
+   */
+  sample(copied = 0): void {
+    const { put, fetched, pullsFound, pullsMissed, timersIn, timersOut } = this
+    const monoMs = this.#clock.monoMs()
+    this.#samples.push({ monoMs, put, copied, fetched, pullsFound, pullsMissed, timersIn, timersOut })
+    const countMax = WINDOWS_SAMPLES[2] + 1
+    if (this.#samples.length > countMax) this.#samples.shift()
+    const { day } = this.#clock.localTime(this.#clock.nowMs())
+    if (this.#today !== -1 && day !== this.#today) this.#turnDay()
+    this.#today = day
+  }
+
+  /**
+   * Returns events per second over the last 10, 60 and 600 seconds, or over the broker's uptime if
+   * that is shorter.
+   */
+  rates(counter: RatedCounter): number[] {
+    const newest = this.#samples.at(-1)
+    return WINDOWS_SAMPLES.map((count) => {
+      const oldest = this.#samples[Math.max(0, this.#samples.length - 1 - count)]
+      if (!newest || !oldest || newest === oldest) return 0
+      return ((newest[counter] - oldest[counter]) * 1000) / (newest.monoMs - oldest.monoMs)
+    })
+  }
+
+  /** Totals at the last midnight in the machine's time zone; 0 before the first midnight. */
+  get todayMorning(): UserTotals {
+    return this.#todayMorning
+  }
+
+  /** Totals at the midnight before the last one. */
+  get yesterdayMorning(): UserTotals {
+    return this.#yesterdayMorning
+  }
+
+  #turnDay(): void {
+    this.#yesterdayMorning = this.#todayMorning
+    this.#todayMorning = { put: this.userPut, fetched: this.userFetched }
+  }
+}

@@ -1,0 +1,119 @@
+import { DeadlineTimer } from '../../../base/deadline-timer.ts'
+import { DueTicks } from '../../../base/due-ticks.ts'
+import type { Clock } from '../../../base/host.ts'
+import { SetTable } from '../../../base/set-table.ts'
+import type { Arrivals } from '../../../store/consume-queue/arrivals.ts'
+import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
+import type { TopicTable } from '../../tables/metadata/topic-table.ts'
+
+/** Precision of deadlines. Clients that collect small responses wait for only some milliseconds. */
+const TICK_MS = 10
+
+/** A request that waits for messages in any of several queues. Its methods must not throw. */
+export interface QueueWatch {
+  /** No queue is there twice. */
+  readonly queues: readonly ConsumeQueue[]
+  /** Monotonic time at which it ends. */
+  readonly deadlineMs: number
+  /** Called when one of the queues has more to read. The watch continues. */
+  arrived(): void
+  /** Called when its time is up, or the topic of a queue is deleted. */
+  ended(): void
+}
+
+/** Follows a queue also between requests. */
+export interface QueueFollower {
+  /** Called when the queue has more to read, or its topic is deleted. It must not throw. */
+  changed(): void
+}
+
+interface Parts {
+  readonly clock: Clock
+  readonly arrivals: Arrivals
+  readonly topics: TopicTable
+  /** See `Turn.addWork`. */
+  readonly addWork: (callback: () => void) => void
+}
+
+/** Long polling for requests that read many queues, and may want more than the first message. */
+export class QueueWatches {
+  readonly #clock: Clock
+  readonly #byQueue = new SetTable<ConsumeQueue, QueueWatch>()
+  readonly #followers = new SetTable<ConsumeQueue, QueueFollower>()
+  readonly #deadlines = new DueTicks<QueueWatch>(TICK_MS)
+  readonly #timer: DeadlineTimer
+  /** Topics that were deleted in this turn. */
+  readonly #deleted = new Set<string>()
+
+  constructor(parts: Parts) {
+    this.#clock = parts.clock
+    this.#timer = new DeadlineTimer(parts.clock, this.#expire)
+    parts.arrivals.listen((queue) => {
+      if (this.#deadlines.count > 0) for (const watch of this.#byQueue.of(queue)) watch.arrived()
+      this.#notify(queue)
+    })
+    parts.topics.followRemovals(({ name, queues }) => {
+      for (const queue of queues.queues) if (queue) this.#notify(queue)
+      if (this.#deleted.size === 0) parts.addWork(this.#endDeleted)
+      this.#deleted.add(name)
+    })
+  }
+
+  add(watch: QueueWatch): void {
+    for (const queue of watch.queues) {
+      if (this.#byQueue.countOf(queue) === 0) queue.waiterCount++
+      this.#byQueue.add(queue, watch)
+    }
+    this.#deadlines.add(watch, watch.deadlineMs)
+    this.#timer.fireBy(Math.ceil(watch.deadlineMs / TICK_MS) * TICK_MS)
+  }
+
+  /** Removes a watch that has not ended, without calling it. */
+  delete(watch: QueueWatch): void {
+    this.#deadlines.delete(watch)
+    for (const queue of watch.queues) {
+      this.#byQueue.delete(queue, watch)
+      if (this.#byQueue.countOf(queue) === 0) queue.waiterCount--
+    }
+  }
+
+  follow(queue: ConsumeQueue, follower: QueueFollower): void {
+    queue.waiterCount++
+    this.#followers.add(queue, follower)
+  }
+
+  unfollow(queue: ConsumeQueue, follower: QueueFollower): void {
+    queue.waiterCount--
+    this.#followers.delete(queue, follower)
+  }
+
+  /** Ends all watches, because the broker is shutting down. */
+  stop(): void {
+    this.#timer.cancel()
+    this.#end(this.#deadlines.items())
+  }
+
+  #notify(queue: ConsumeQueue): void {
+    if (this.#followers.countOf(queue) > 0)
+      for (const follower of this.#followers.of(queue)) follower.changed()
+  }
+
+  #end(watches: Iterable<QueueWatch>): void {
+    for (const watch of [...watches]) {
+      this.delete(watch)
+      watch.ended()
+    }
+  }
+
+  readonly #endDeleted = (): void => {
+    const isAffected = ({ queues }: QueueWatch): boolean =>
+      queues.some(({ topic }) => this.#deleted.has(topic))
+    this.#end([...this.#deadlines.items()].filter(isAffected))
+    this.#deleted.clear()
+  }
+
+  readonly #expire = (): number | undefined => {
+    this.#end(this.#deadlines.due(this.#clock.monoMs()))
+    return this.#deadlines.nextMs
+  }
+}

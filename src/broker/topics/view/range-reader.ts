@@ -1,0 +1,85 @@
+import type { RecordScan } from '../../../protocol/message/record-scan.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { MessageReader } from '../../../store/read/message-reader.ts'
+import type { MessageFilter } from '../../../store/read/read-request.ts'
+import type { QueueView } from './queue-view.ts'
+import { RecordCursor } from './record-cursor.ts'
+
+/** Maximum size of one read, unless its first message is larger. It fits into the caches of a CPU. */
+const READ_BYTES_MAX = 256 * 1024
+
+/** Maximum number of messages of one read. */
+const READ_COUNT_MAX = 1024
+
+/** Offsets of a queue, and the size of their messages in the log. The first one may exceed it. */
+export interface WantedRange {
+  readonly from: number
+  /** Default: that of the view. */
+  readonly end?: number
+  readonly bytesMax: number
+  /** Default: as many as one read can have. */
+  readonly countMax?: number | undefined
+  /** Default: none. */
+  readonly filter?: MessageFilter | undefined
+  /** Whether batches stay as they are stored. The first one may then begin before `from`. Default: false. */
+  readonly isWhole?: boolean
+}
+
+/**
+ * Reads ranges of queues for clients that name no group. Damaged records are skipped. The
+ * result is valid until the next read, which may be in the same turn.
+ */
+export class RangeReader {
+  /** Has the messages from 0 to `bytes`, as consecutive records in the format of the log. */
+  buffer: Buffer = Buffer.alloc(0)
+  bytes = 0
+  /** Offset of the next read. Offsets before it that were not returned have no message. */
+  next = 0
+  readonly #store: MessageStore
+  #reader: MessageReader | undefined
+  #cursor: RecordCursor | undefined
+  #memory: Buffer | undefined
+
+  constructor(store: MessageStore) {
+    this.#store = store
+  }
+
+  /**
+   * Reads the first messages of a range that is not empty, and inside the view.
+   * @returns a promise if they are not in memory: read again after it. It rejects if the disk or a source fails
+   */
+  read(view: QueueView, range: WantedRange): Promise<void> | undefined {
+    const loading = this.locate(view, range)
+    const { slices } = this.#reader as MessageReader
+    this.#memory ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)
+    this.buffer = this.bytes <= READ_BYTES_MAX ? this.#memory : Buffer.allocUnsafeSlow(this.bytes)
+    slices.copyTo(this.buffer, 0)
+    slices.clear()
+    return loading
+  }
+
+  /** Like `read`, without the copy to `buffer`. Call `scanNext` before anything else reads from the store. */
+  locate(view: QueueView, range: WantedRange): Promise<void> | undefined {
+    const { bytesMax, countMax, end, filter, from, isWhole = false } = range
+    this.#reader ??= this.#store.makeReader(READ_COUNT_MAX, true)
+    const reader = this.#reader
+    const request = {
+      queueOffset: from,
+      countMax: countMax ?? READ_COUNT_MAX,
+      bytesMax: Math.min(bytesMax, READ_BYTES_MAX),
+      filter,
+      isWhole,
+    }
+    const status = view.read(request, reader, end)
+    this.next = reader.nextBeginOffset
+    this.bytes = reader.slices.bytes
+    this.#cursor ??= new RecordCursor(reader.slices)
+    this.#cursor.rewind()
+    return status === 'loading' ? reader.load() : undefined
+  }
+
+  /** Reads the next of the records that `locate` has found. Their sizes add up to `bytes`. */
+  scanNext(record: RecordScan): void {
+    this.#cursor?.next(record)
+  }
+}

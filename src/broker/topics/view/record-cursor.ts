@@ -1,0 +1,51 @@
+import { int32At } from '../../../protocol/bytes/big-endian.ts'
+import type { RecordScan } from '../../../protocol/message/record-scan.ts'
+import type { SliceList } from '../../../store/files/slice-list.ts'
+
+const NONE: Buffer = Buffer.alloc(0)
+
+/** Memory for a larger record is not kept. */
+const JOINED_BYTES_MAX = 128 * 1024
+
+/** Visits the valid records of a read where they are. Only one that spans several slices is copied. */
+export class RecordCursor {
+  readonly #slices: SliceList
+  #index = 0
+  /** Bytes of that slice that were visited. */
+  #doneBytes = 0
+  #joined = NONE
+
+  constructor(slices: SliceList) {
+    this.#slices = slices
+  }
+
+  rewind(): void {
+    this.#index = 0
+    this.#doneBytes = 0
+  }
+
+  /** Reads the next record, which must exist. Its bytes must not be changed, and are valid until the next call. */
+  next(record: RecordScan): void {
+    const { buffers, ends, starts } = this.#slices
+    let at = (starts[this.#index] as number) + this.#doneBytes
+    while (at >= (ends[this.#index] as number)) {
+      this.#doneBytes = at - (ends[this.#index++] as number)
+      at = (starts[this.#index] as number) + this.#doneBytes
+    }
+    const buffer = buffers[this.#index] as Buffer
+    const leftBytes = (ends[this.#index] as number) - at
+    const bytes = leftBytes < 4 ? int32At(this.#join(at, 4), 0) : int32At(buffer, at)
+    if (bytes <= leftBytes) record.readChecked(buffer, at)
+    else record.readChecked(this.#join(at, bytes), 0)
+    this.#doneBytes += bytes
+  }
+
+  #join(from: number, bytes: number): Buffer {
+    const { buffers, ends, starts } = this.#slices
+    if (this.#joined === NONE) this.#joined = Buffer.allocUnsafeSlow(JOINED_BYTES_MAX)
+    const joined = bytes <= JOINED_BYTES_MAX ? this.#joined : Buffer.allocUnsafeSlow(bytes)
+    for (let index = this.#index, at = from, to = 0; to < bytes; at = starts[++index] as number)
+      to += (buffers[index] as Buffer).copy(joined, to, at, Math.min(ends[index] as number, at + bytes - to))
+    return joined
+  }
+}

@@ -1,0 +1,63 @@
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import { deletion } from '../../../../admin/deletion.ts'
+import { askHosts, hostOptions, needs } from './host-calls.ts'
+import { createItem, deleteItem } from './host-changes.ts'
+import { listOptions, pageTable } from './host-rows.ts'
+import { tableOption } from './table-option.ts'
+import { type InputOf, oneOf, optional, required, text } from '../../../../admin/option.ts'
+import { type Verb, verb } from '../../../../admin/verb.ts'
+
+const options = {
+  exchange: required('exchange', 'the exchange from which messages come'),
+  destination: required('name', 'the queue or exchange that gets them'),
+  kind: oneOf('queue', ['queue', 'exchange'], 'kind of the destination'),
+  routingKey: text('key', 'routing key or pattern (default: empty)'),
+  arguments: tableOption('arguments such as x-match=all'),
+  ...hostOptions,
+}
+
+const ofBinding = { needs, options, positional: ['exchange', 'destination'] } as const
+
+const list = verb('binding', 'list', {
+  about: 'list the bindings of a virtual host, an exchange or a queue',
+  empty: 'No bindings were found.',
+  needs,
+  options: {
+    exchange: optional(options.exchange),
+    destination: optional(options.destination),
+    kind: options.kind,
+    ...listOptions,
+    ...hostOptions,
+  },
+  run: async (context, input) =>
+    pageTable(await askHosts(context, RequestCode.TERN_LIST_BINDINGS, input), input, {
+      shown: ['exchange', 'routingKey', 'kind', 'destination', 'arguments'],
+      spare: ['kind'],
+    }),
+})
+
+const create = verb('binding', 'create', {
+  about: 'bind a queue or an exchange to an exchange',
+  ...ofBinding,
+  run: (context, input) =>
+    createItem(context, RequestCode.TERN_CREATE_BINDING, fieldsOf(input), titleOf(input)),
+})
+
+const remove = deletion('binding', 'delete', {
+  about: 'delete the binding with this key and these arguments',
+  ...ofBinding,
+  run: (context, input) =>
+    deleteItem(context, RequestCode.TERN_DELETE_BINDING, fieldsOf(input), titleOf(input)),
+})
+
+export const bindingVerbs: readonly Verb[] = [list, create, remove]
+
+/** The audit log shows `bindingKey`, but not the routing keys of messages. */
+function fieldsOf({ routingKey, ...input }: InputOf<typeof options>): BrokerChoice & Fields {
+  return { ...input, bindingKey: routingKey }
+}
+
+function titleOf({ destination, exchange, kind, routingKey = '' }: InputOf<typeof options>): string {
+  return `The binding "${routingKey}" from ${exchange} to ${kind} ${destination}`
+}

@@ -1,0 +1,67 @@
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { deletion } from '../../../../admin/deletion.ts'
+import { askHosts, hostOptions, needs } from './host-calls.ts'
+import { createItem, deleteItem } from './host-changes.ts'
+import { listOptions, pageTable, rowOf } from './host-rows.ts'
+import { messageOptions, publish } from './publishing.ts'
+import { tableOption } from './table-option.ts'
+import { flag, required, text, textOr } from '../../../../admin/option.ts'
+import { record, type Verb, verb } from '../../../../admin/verb.ts'
+
+const exchange = required('exchange', 'name of the exchange')
+const ofExchange = { needs, positional: ['exchange'] } as const
+
+const list = verb('exchange', 'list', {
+  about: 'list the exchanges of a virtual host',
+  empty: 'No exchanges were found.',
+  needs,
+  options: { ...listOptions, ...hostOptions },
+  run: async (context, input) =>
+    pageTable(await askHosts(context, RequestCode.TERN_LIST_EXCHANGES, input), input, {
+      shown: ['exchange', 'type', 'isDurable', 'isInternal', 'policy', 'arguments'],
+      spare: ['isInternal', 'isDurable', 'policy'],
+    }),
+})
+
+const show = verb('exchange', 'show', {
+  about: 'show the type, arguments and policy of an exchange',
+  ...ofExchange,
+  options: { exchange, ...hostOptions },
+  run: async (context, input) => record(rowOf(await askHosts(context, RequestCode.TERN_GET_EXCHANGE, input))),
+})
+
+const send = verb('exchange', 'send', {
+  about: 'send a message to an exchange',
+  needs,
+  positional: ['exchange', 'body'],
+  options: { exchange, routingKey: text('key', 'routing key (default: empty)'), ...messageOptions },
+  run: (context, { routingKey = '', ...input }) => publish(context, { ...input, routingKey }),
+})
+
+const create = verb('exchange', 'create', {
+  about: 'create a durable exchange',
+  ...ofExchange,
+  options: {
+    exchange,
+    type: textOr('direct', 'type', 'direct, fanout, topic, headers, x-consistent-hash or x-delayed-message'),
+    autoDelete: flag('delete it with its last binding'),
+    internal: flag('accept messages only from other exchanges'),
+    arguments: tableOption('arguments such as alternate-exchange=unrouted'),
+    ...hostOptions,
+  },
+  run: (context, input) =>
+    createItem(context, RequestCode.TERN_CREATE_EXCHANGE, input, `Exchange ${input.exchange}`),
+})
+
+const remove = deletion('exchange', 'delete', {
+  about: 'delete an exchange with its bindings',
+  ...ofExchange,
+  options: { exchange, ifUnused: flag('fail if it is the source of a binding'), ...hostOptions },
+  destroys: (input) => input.exchange,
+  effect: (input) =>
+    `This deletes exchange ${input.exchange} in virtual host ${input.vhost} with its bindings.`,
+  run: (context, input) =>
+    deleteItem(context, RequestCode.TERN_DELETE_EXCHANGE, input, `Exchange ${input.exchange}`),
+})
+
+export const exchangeVerbs: readonly Verb[] = [list, show, send, create, remove]

@@ -1,0 +1,13 @@
+import { protocolCalls } from './protocol-calls.ts'
+import { textOr } from '../../../../admin/option.ts'
+
+export const needs = 'Only TernMQ brokers from 0.12.0 on have virtual hosts.'
+
+export const {
+  entryOf: hostsEntry,
+  addressOf: hostsAddress,
+  ask: askHosts,
+  options: brokerOptions,
+} = protocolCalls('amqp')
+
+export const hostOptions = { vhost: textOr('/', 'vhost', 'the virtual host'), ...brokerOptions }

@@ -1,0 +1,185 @@
+import {
+  BROWSED_BYTES_MAX,
+  type BrowsedMessage,
+  DEFAULT_EXCHANGE,
+  type HostPage,
+  type JsonTable,
+  QUEUE_ORDERS,
+  type QueueFigures,
+} from '../../model/types/host-reports.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { deletion } from '../../../../admin/deletion.ts'
+import { askHosts, hostOptions, hostsAddress, needs } from './host-calls.ts'
+import { askDeletion, createItem, deleteItem } from './host-changes.ts'
+import { bodyBytes, listOptions, pageOptions, pageTable, rowOf } from './host-rows.ts'
+import { messageOptions, publish } from './publishing.ts'
+import { moveQueue } from './queue-move.ts'
+import { tableOption } from './table-option.ts'
+import { bodyCells } from '../../../../admin/messages/content-cells.ts'
+import { DecodedRows } from '../../../../admin/messages/decoded-rows.ts'
+import { flag, type InputOf, oneOf, optionalOneOf, required } from '../../../../admin/option.ts'
+import { counted, timeCells } from '../../../../admin/output/rows.ts'
+import { unlessRefused } from '../../../../admin/reports/survey.ts'
+import { done, record, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
+
+const queue = required('queue', 'name of the queue')
+const ofQueue = { needs, positional: ['queue'] } as const
+
+type QueueInput = InputOf<typeof hostOptions> & { readonly queue: string }
+
+const list = verb('queue', 'list', {
+  about: 'list the queues of a virtual host with their messages and consumers',
+  empty: 'No queues were found.',
+  needs,
+  options: {
+    sort: oneOf('name', QUEUE_ORDERS, 'order of the rows. Large figures come first'),
+    ...listOptions,
+    ...hostOptions,
+  },
+  run: async (context, input) =>
+    pageTable(await askHosts(context, RequestCode.TERN_LIST_QUEUES, input), input, {
+      shown: ['queue', 'type', 'ready', 'unacked', 'bytes', 'consumers', 'policy'],
+      spare: ['policy', 'bytes', 'type'],
+    }),
+})
+
+const show = verb('queue', 'show', {
+  about: 'show the figures, arguments and policies of a queue',
+  ...ofQueue,
+  options: { queue, ...hostOptions },
+  run: async (context, input) => record(rowOf(await askHosts(context, RequestCode.TERN_GET_QUEUE, input))),
+})
+
+const consumers = verb('queue', 'consumers', {
+  about: 'list the consumers of a queue',
+  empty: 'No consumers were found.',
+  ...ofQueue,
+  options: { queue, ...pageOptions, ...hostOptions },
+  run: async (context, input) =>
+    pageTable(await askHosts(context, RequestCode.TERN_LIST_QUEUE_CONSUMERS, input), input, {
+      shown: ['consumer', 'address', 'user', 'channel', 'prefetch', 'needsAck', 'isActive'],
+      spare: ['channel', 'needsAck', 'user'],
+    }),
+})
+
+const browse = verb('queue', 'browse', {
+  about: 'show the ready messages of a queue without consuming them',
+  empty: 'The queue has no ready messages.',
+  ...ofQueue,
+  options: {
+    queue,
+    ...pageOptions,
+    max: { ...pageOptions.max, fallback: 20 },
+    bodyBytes,
+    ...hostOptions,
+  },
+  async run(context, input) {
+    const broker = await hostsAddress(context, input)
+    const items: JsonTable[] = []
+    const decoded = new DecodedRows(context)
+    let [total, bytes] = [Number.POSITIVE_INFINITY, 0]
+    // a response has few messages if they are large, even if their bodies are cut
+    while (items.length < Math.min(input.max, total - input.skip) && bytes < BROWSED_BYTES_MAX) {
+      const rest = { ...input, broker, skip: input.skip + items.length, max: input.max - items.length }
+      const page = await askHosts<HostPage<BrowsedMessage>>(context, RequestCode.TERN_BROWSE_QUEUE, rest)
+      total = page.total
+      if (page.items.length === 0) break
+      bytes += JSON.stringify(page).length
+      for (const { bodyBase64, storedMs, ...message } of page.items) {
+        const body = Buffer.from(bodyBase64, 'base64')
+        const isCut = message.bodyBytes > body.length
+        items.push({
+          position: input.skip + items.length + 1,
+          ...timeCells('stored', storedMs, context.clock),
+          ...bodyCells(body, input.bodyBytes),
+          ...message,
+          ...(await decoded.ofQueue(isCut ? { cut: body } : { whole: body }, input)),
+        })
+      }
+    }
+    return pageTable({ items, total }, input, {
+      shown: ['position', 'stored', 'exchange', 'routingKey', 'isRedelivered', 'body'],
+      spare: ['isRedelivered', 'exchange', 'routingKey'],
+    })
+  },
+})
+
+const send = verb('queue', 'send', {
+  about: 'send a message to a queue',
+  needs,
+  positional: ['queue', 'body'],
+  options: { queue, ...messageOptions },
+  run: (context, input) =>
+    publish(context, { ...input, exchange: DEFAULT_EXCHANGE, routingKey: input.queue }),
+})
+
+const create = verb('queue', 'create', {
+  about: 'create a durable queue',
+  ...ofQueue,
+  options: {
+    queue,
+    type: optionalOneOf(
+      ['classic', 'quorum', 'stream'],
+      'type of the queue (default: that of the virtual host)',
+    ),
+    autoDelete: flag('delete it when its last consumer leaves'),
+    arguments: tableOption('arguments such as x-message-ttl=60000'),
+    ...hostOptions,
+  },
+  run: (context, input) => createItem(context, RequestCode.TERN_CREATE_QUEUE, input, `Queue ${input.queue}`),
+})
+
+const move = verb('queue', 'move', {
+  about: 'move the ready messages of a queue into a topic',
+  ...ofQueue,
+  options: { queue, topic: required('topic', 'an existing topic of the same broker'), ...hostOptions },
+  ...confirmed((name) => `This removes the ready messages from ${name}, and adds them to the topic.`),
+  run: moveQueue,
+})
+
+const purge = deletion('queue', 'purge', {
+  about: 'delete the ready messages of a queue',
+  ...ofQueue,
+  options: { queue, ...hostOptions },
+  ...confirmed((name) => `This deletes the ready messages of ${name}.`),
+  async run(context, input) {
+    const messages =
+      (await askDeletion(context, RequestCode.TERN_PURGE_QUEUE, input, `Queue ${input.queue}`)) ?? 0
+    return done(`Deleted ${counted(messages, 'message')} of queue ${input.queue}.`, { messages })
+  },
+})
+
+const remove = deletion('queue', 'delete', {
+  about: 'delete a queue with its messages and bindings',
+  ...ofQueue,
+  options: {
+    queue,
+    ifEmpty: flag('fail if it has ready messages'),
+    ifUnused: flag('fail if it has consumers'),
+    ...hostOptions,
+  },
+  ...confirmed((name) => `This deletes ${name} with its messages and bindings.`),
+  run: (context, input) => deleteItem(context, RequestCode.TERN_DELETE_QUEUE, input, `Queue ${input.queue}`),
+})
+
+export const queueVerbs: readonly Verb[] = [list, show, consumers, browse, send, create, move, purge, remove]
+
+interface Confirmation {
+  destroys(input: QueueInput): string
+  effect(input: QueueInput): string
+  question(context: VerbContext, input: QueueInput): Promise<string>
+}
+
+function confirmed(sentence: (name: string) => string): Confirmation {
+  const effect = (input: QueueInput): string =>
+    sentence(`queue ${input.queue} in virtual host ${input.vhost}`)
+  return {
+    destroys: (input) => input.queue,
+    effect,
+    async question(context, input) {
+      const found = await unlessRefused(askHosts<QueueFigures>(context, RequestCode.TERN_GET_QUEUE, input))
+      if (!found) return effect(input)
+      return `${effect(input)} Ready: ${found.ready}. Unacknowledged: ${found.unacked}. Consumers: ${found.consumers}.`
+    },
+  }
+}

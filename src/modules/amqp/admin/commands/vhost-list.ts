@@ -1,0 +1,33 @@
+import { messageOf } from '../../../../base/errors.ts'
+import type { HostPage } from '../../model/types/host-reports.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import type { VerbContext } from '../../../../admin/verb.ts'
+import { askHosts, hostsEntry } from './host-calls.ts'
+
+/** A broker has figures only for the hosts of its own group. */
+type HostRow = { readonly vhost: string; readonly broker: string; readonly queues?: number }
+
+/** Lists the hosts of all groups, or of the chosen one. Those of a group that is down have no figures. */
+export async function listHosts(
+  context: VerbContext,
+  input: BrokerChoice & Fields,
+): Promise<HostPage<HostRow>> {
+  const ask = (fields: BrokerChoice & Fields): Promise<HostPage<HostRow>> =>
+    askHosts(context, RequestCode.TERN_LIST_VHOSTS, { ...input, ...fields })
+  if (input.broker !== undefined) return ask({})
+  const { items, total } = await ask({ broker: await hostsEntry(context, input), ofAllGroups: true })
+  const bare = items.filter(({ queues }) => queues === undefined)
+  const rowsOf = async (broker: string): Promise<readonly HostRow[]> => {
+    try {
+      return (await ask({ broker, skip: 0, from: bare.find((row) => row.broker === broker)?.vhost })).items
+    } catch (error) {
+      context.warn(`the figures of the virtual hosts on ${broker} are missing: ${messageOf(error)}`)
+      return []
+    }
+  }
+  const keyOf = ({ broker, vhost }: HostRow): string => `${broker} ${vhost}`
+  const full = (await Promise.all([...new Set(bare.map(({ broker }) => broker))].map(rowsOf))).flat()
+  const byKey = new Map(full.map((row) => [keyOf(row), row]))
+  return { items: items.map((row) => byKey.get(keyOf(row)) ?? row), total }
+}

@@ -1,0 +1,82 @@
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { deletion } from '../../../../admin/deletion.ts'
+import { brokerOptions, needs } from './host-calls.ts'
+import { createItem, deleteItem } from './host-changes.ts'
+import { listOptions, pageTable } from './host-rows.ts'
+import { listHosts } from './vhost-list.ts'
+import { placing } from './vhost-placing.ts'
+import { optionalOneOf, required, text } from '../../../../admin/option.ts'
+import { type Verb, verb } from '../../../../admin/verb.ts'
+
+const vhost = required('vhost', 'name of the virtual host')
+
+const list = verb('vhost', 'list', {
+  about: 'list the virtual hosts',
+  empty: 'No virtual hosts were found.',
+  needs,
+  options: {
+    ...listOptions,
+    ...brokerOptions,
+    broker: text('broker', 'only the hosts of this broker, by name or host:port'),
+  },
+  run: async (context, input) =>
+    pageTable(await listHosts(context, input), input, {
+      shown: [
+        'vhost',
+        'queues',
+        'exchanges',
+        'bindings',
+        'connections',
+        'queueType',
+        'broker',
+        'description',
+      ],
+      spare: ['description', 'queueType', 'bindings', 'exchanges'],
+    }),
+})
+
+const create = verb('vhost', 'create', {
+  about: 'create a virtual host, or change its settings',
+  needs,
+  positional: ['vhost'],
+  options: {
+    vhost,
+    description: text('text', 'what it is for'),
+    queueType: optionalOneOf(
+      ['classic', 'quorum', 'stream'],
+      'type of the queues that are declared without one',
+    ),
+    ...brokerOptions,
+    broker: text(
+      'broker',
+      'its broker group (default: the first one that serves AMQP). A host without queues and sessions moves there',
+    ),
+  },
+  async run(context, input) {
+    const place = await placing(context, input, true)
+    const title = `Virtual host ${input.vhost}${place.group ? ` on ${place.group}` : ''}`
+    const existing = place.group
+      ? `Virtual host ${input.vhost} is now on ${place.group}, with these settings.`
+      : undefined
+    return createItem(context, RequestCode.TERN_CREATE_VHOST, { ...input, ...place }, title, existing)
+  },
+})
+
+const remove = deletion('vhost', 'delete', {
+  about: 'delete a virtual host with all that it contains',
+  needs,
+  positional: ['vhost'],
+  options: { vhost, ...brokerOptions },
+  destroys: (input) => input.vhost,
+  effect: (input) =>
+    `This deletes virtual host ${input.vhost} with its queues, messages, exchanges, policies and permissions, and closes its connections.`,
+  run: async (context, input) =>
+    deleteItem(
+      context,
+      RequestCode.TERN_DELETE_VHOST,
+      { ...input, ...(await placing(context, input, false)) },
+      `Virtual host ${input.vhost}`,
+    ),
+})
+
+export const vhostVerbs: readonly Verb[] = [list, create, remove]

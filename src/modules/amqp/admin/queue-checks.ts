@@ -1,0 +1,28 @@
+import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
+import { counted } from '../../../admin/output/rows.ts'
+import type { Problem } from '../../../admin/reports/problem.ts'
+import { queueProblems, queueReportOf } from './queue-problems.ts'
+import type { Report } from '../../../admin/doctor/report.ts'
+
+const ROWS_MAX = 10
+
+/** The other kinds are only warnings: queues for dead letters have no consumers on purpose. */
+const REMEDIES: Readonly<Partial<Record<Problem['kind'], string>>> = {
+  queuesDown: 'check the disk and the log of the broker, and start the replicas that can repair its store',
+  blockedPublishers: 'free disk space, or consume or purge large queues: ternmq queue list --sort bytes',
+  lostMessages: 'check the disk and the log of the broker. If the messages are needed, restore a backup',
+  recoveredMessages: 'look at them with ternmq queue browse, consume them, and delete the queue',
+}
+
+/** Reports nothing for a broker without queues. */
+export async function checkQueues(cluster: Cluster, broker: BrokerAddress, report: Report): Promise<void> {
+  const found = await queueReportOf(cluster, broker)
+  const what = `queues of ${broker.brokerName}`
+  if (found?.queueCount)
+    report(
+      what,
+      `${counted(found.queueCount, 'queue')} with ${counted(found.ready + found.unacked, 'message')} and ${counted(found.consumers, 'consumer')}`,
+    )
+  for (const { finding, kind } of queueProblems(broker.brokerName, found).slice(0, ROWS_MAX))
+    report(what, kind in REMEDIES ? finding : `Warning: ${finding}`, REMEDIES[kind])
+}

@@ -1,0 +1,67 @@
+import type { QueueFigures, QueueReport } from '../model/types/host-reports.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
+import { counted } from '../../../admin/output/rows.ts'
+import { ternmq } from '../../../admin/output/shell-words.ts'
+import { masterReportOf } from '../../../admin/reports/master-report.ts'
+import type { Problem } from '../../../admin/reports/problem.ts'
+
+export function queueReportOf(cluster: Cluster, broker: BrokerAddress): Promise<QueueReport | undefined> {
+  return masterReportOf(cluster, broker, RequestCode.TERN_REPORT_QUEUES)
+}
+
+export function queueProblems(broker: string, report: QueueReport | undefined): Problem[] {
+  if (!report) return []
+  return [
+    ...engineProblems(broker, report),
+    ...report.largest.flatMap((queue) => problemsOfQueue(broker, queue)),
+  ]
+}
+
+/** The problems that concern all queues of a broker. */
+export function engineProblems(
+  broker: string,
+  { blockedCount, lostCount, problem, refusal }: QueueReport,
+): Problem[] {
+  const about = { severity: 'critical', broker, command: ternmq('doctor') } as const
+  const blocked = `${broker} blocks ${counted(blockedCount, 'publishing connection')}: ${refusal}.`
+  const lost = `The queues of ${broker} have lost ${counted(lostCount, 'message')} that could not be read.`
+  const problems: Problem[] = [
+    { ...about, kind: 'blockedPublishers', count: blockedCount, finding: blocked },
+    { ...about, kind: 'lostMessages', count: lostCount, finding: lost },
+  ]
+  if (problem !== undefined) problems.push({ ...about, kind: 'queuesDown', finding: `${broker} ${problem}.` })
+  return problems.filter(({ count }) => count !== 0)
+}
+
+export function problemsOfQueue(broker: string, figures: QueueFigures): Problem[] {
+  const { consumers, purpose, queue: queueName, ready: count, vhost } = figures
+  if (count === 0 || consumers > 0 || purpose === 'delay') return []
+  const about = { broker, vhost, queueName, count, command: queueCommand('browse', figures) }
+  if (purpose === 'plain')
+    return [
+      {
+        ...about,
+        severity: 'warning',
+        kind: 'noConsumers',
+        finding: `${readyText(figures)} and no consumer.`,
+      },
+    ]
+  const finding = `${readyText(figures)} of a queue whose definition was lost by damage.`
+  return [{ ...about, severity: 'critical', kind: 'recoveredMessages', finding }]
+}
+
+export function readyText({ queue, ready, vhost }: QueueFigures): string {
+  return `Queue ${queue} in virtual host ${vhost} has ${counted(ready, 'ready message')}`
+}
+
+export function queueCommand(name: string, { queue, vhost }: QueueFigures): string {
+  // a client chooses the name, which must not become a flag
+  return ternmq(
+    'queue',
+    name,
+    ...(vhost === '/' ? [] : [`--vhost=${vhost}`]),
+    ...(queue.startsWith('-') ? ['--'] : []),
+    queue,
+  )
+}

@@ -1,0 +1,104 @@
+import { MqError, messageOf } from '../../../../base/errors.ts'
+import { JsonFields } from '../../../../protocol/json/json-fields.ts'
+import { type Option, text } from '../../../../admin/option.ts'
+import type { Login, RabbitmqLinks, Side } from '../../../../admin/rabbitmq-links.ts'
+import type { VerbContext } from '../../../../admin/verb.ts'
+
+const DEFAULT_URL = 'http://localhost:15672'
+const GUEST: Login = { user: 'guest', password: 'guest' }
+
+export const apiOptions: Record<'api' | 'vhost', Option<string | undefined>> = {
+  api: text('url', `TernMQ's amqpManagementPort. Default: ${DEFAULT_URL}`),
+  vhost: text('name', 'only the content of this virtual host, without users. It must exist'),
+}
+
+/** RabbitMQ's management API, at RabbitMQ or at TernMQ. */
+export class ManagementApi {
+  readonly links: RabbitmqLinks
+  /** Without the user. */
+  readonly url: URL
+  login: Login
+  /** Replaces a default login that is refused. An import of users can lock `guest` out. */
+  spareLogin: Login | undefined
+  readonly #side: Side
+
+  static async open(
+    { rabbitmq }: VerbContext,
+    side: Side,
+    url: string = DEFAULT_URL,
+  ): Promise<ManagementApi> {
+    if (!rabbitmq) throw new MqError('noPermission', 'Only the command line can do this.')
+    return new ManagementApi(await rabbitmq(), side, urlOf(url, DEFAULT_URL))
+  }
+
+  private constructor(links: RabbitmqLinks, side: Side, url: URL) {
+    this.links = links
+    this.#side = side
+    this.login = loginIn(url) ?? links.loginOf(side) ?? GUEST
+    this.url = new URL(`${url.origin}${url.pathname.replace(/(\/api)?\/*$/, '')}/api/`)
+  }
+
+  /** @throws MqError connectionLost, refused */
+  async send(path: string, content?: Buffer): Promise<Buffer> {
+    const { origin } = this.url
+    const { body, status } = await this.links
+      .request(this.#side, new URL(path, this.url), this.login, content)
+      .catch((cause) => {
+        const hint =
+          this.#side === 'source'
+            ? 'Is its management plugin enabled?'
+            : 'Start the broker with --amqp-management-port, and name it with --api.'
+        throw new MqError(
+          'connectionLost',
+          `Cannot reach ${origin}: ${messageOf(cause) || cause.code}. ${hint}`,
+        )
+      })
+    const isJson = /^[[{]/.test(body.toString('latin1', 0, 1))
+    if (status === 200 && isJson) return body
+    if (status === 401 && this.login === GUEST && this.spareLogin && this.spareLogin !== GUEST) {
+      this.login = this.spareLogin
+      return this.send(path, content)
+    }
+    const reason = isJson ? JsonFields.ofBody(body, origin).raw('reason') : 'no JSON'
+    const prefix = this.#side === 'source' ? 'TERNMQ_SOURCE' : 'TERNMQ'
+    const hint =
+      status === 401
+        ? ` Set ${prefix}_ACCESS_KEY and ${prefix}_SECRET_KEY to an administrator and its password.`
+        : ''
+    throw new MqError(
+      'refused',
+      `${origin} responds to ${path.split('?')[0]} with status ${status}: ${reason}.${hint}`,
+    )
+  }
+
+  async json<Result>(path: string, content?: Buffer): Promise<Result> {
+    return JSON.parse((await this.send(path, content)).toString())
+  }
+
+  /** The default port is RabbitMQ's too. */
+  async checkIsTernmq(): Promise<void> {
+    if ((await this.json<{ product_name?: string }>('overview')).product_name === 'TernMQ') return
+    throw new MqError(
+      'invalidParameter',
+      `${this.url.origin} is not TernMQ. Name its amqpManagementPort with --api.`,
+    )
+  }
+}
+
+/** Joins the segments that are defined. */
+export function pathOf(...segments: (string | undefined)[]): string {
+  return segments.flatMap((segment) => (segment === undefined ? [] : encodeURIComponent(segment))).join('/')
+}
+
+/** @throws MqError without the text, which can have a password */
+export function urlOf(given: string, example: string): URL {
+  const url = URL.canParse(given) ? new URL(given) : undefined
+  if (url?.hostname && example.startsWith(url.protocol.replace(/s:$/, ':'))) return url
+  throw new MqError('invalidParameter', `Give a URL such as ${example}.`)
+}
+
+export function loginIn({ password, username }: URL): Login | undefined {
+  const decoded = (part: string): string =>
+    part.replace(/(%[\da-f]{2})+/gi, (run) => Buffer.from(run.replaceAll('%', ''), 'hex').toString())
+  return username === '' ? undefined : { user: decoded(username), password: decoded(password) }
+}

@@ -1,0 +1,105 @@
+import { MqError } from '../../../../base/errors.ts'
+import { flag, type InputOf, text } from '../../../../admin/option.ts'
+import { done, JsonOnly, type Output, type VerbContext } from '../../../../admin/verb.ts'
+import { type ComparedQueue, differencesOf, keyOf, queuesAt } from './compare-queues.ts'
+import { countsText, importDefinitions, reportOutput } from './definitions.ts'
+import { LIFTING_POLICY } from './delivery-limit.ts'
+import { apiOptions, ManagementApi, pathOf, urlOf } from './management-api.ts'
+import { SHELTER_PREFIX, takeMessages } from './take-messages.ts'
+
+export const rabbitmqOptions = {
+  ...apiOptions,
+  take: flag("also move the messages of RabbitMQ's queues. This removes them there"),
+  ignoreDeliveryLimit: flag(
+    'with --take: also read quorum queues that can drop messages if this command is killed',
+  ),
+  ignoreDifferences: flag('only warn of queues whose limits in TernMQ can drop messages that RabbitMQ keeps'),
+  sourceAmqp: text(
+    'url',
+    "RabbitMQ's AMQP port for --take. Default: the port that it reports, at the host of the source",
+  ),
+}
+
+type Input = InputOf<typeof rabbitmqOptions> & {
+  readonly source: string
+  readonly dryRun: boolean
+  readonly skipUsers: boolean
+}
+
+const STATISTICS = { pauseMs: 2000, triesMax: 5 } as const
+
+const USER_SECTIONS = ['users', 'permissions', 'topic_permissions']
+
+/** Copies the definitions of a running RabbitMQ, and with `take` moves its messages. */
+export async function importRabbitmq(context: VerbContext, input: Input): Promise<Output> {
+  const { ignoreDeliveryLimit, vhost } = input
+  const source = await ManagementApi.open(context, 'source', input.source)
+  const target = await ManagementApi.open(context, 'target', input.api)
+  if (source.url.href === target.url.href)
+    throw new MqError('invalidParameter', 'The source is also the target. Name TernMQ with --api.')
+  const amqp = input.take ? await amqpUrlOf(source, input.sourceAmqp) : undefined
+  const all = await source.json<Record<string, unknown>>(pathOf('definitions', vhost))
+  const version = String(all.rabbit_version)
+  const isCopied = ({ name }: ComparedQueue): boolean => !name.startsWith(SHELTER_PREFIX)
+  const queues = (await queuesWithPolicies(context, source, vhost)).filter(isCopied)
+  // RabbitMQ 3 exports no type for a classic queue, which would then get the default type of its host
+  const types = new Map(queues.map((queue) => [keyOf(queue), queue.type]))
+  if (Array.isArray(all.queues))
+    all.queues = all.queues
+      .filter(isCopied)
+      .map((queue) => ({ type: types.get(keyOf({ vhost, ...queue })), ...queue }))
+  if (Array.isArray(all.parameters))
+    all.parameters = all.parameters.filter(({ name }: { name: string }) => name !== LIFTING_POLICY)
+  target.spareLogin = source.login
+  await target.checkIsTernmq()
+  const lists = Object.entries(all).flatMap(([name, items]) =>
+    Array.isArray(items) && items.length > 0 && !(input.skipUsers && USER_SECTIONS.includes(name))
+      ? [[name, items] as const]
+      : [],
+  )
+  if (input.dryRun) {
+    const found = Object.fromEntries(lists.map(([name, { length }]) => [name, length]))
+    return done(`The source has: ${countsText(found)}. Nothing was changed.`, { found: new JsonOnly(found) })
+  }
+  const definitions = { rabbit_version: version, ...Object.fromEntries(lists) }
+  const report = await importDefinitions(target, vhost, Buffer.from(JSON.stringify(definitions)))
+  for (const difference of differencesOf(queues, await queuesAt(target, vhost), version)) {
+    const isFailure = difference.isFailure && !input.ignoreDifferences
+    const remedy = isFailure ? '. Correct its policies, or add --ignore-differences' : ''
+    report.problems.push({ ...difference, reason: difference.reason + remedy, isFailure })
+  }
+  if (!amqp) return reportOutput(report, 'The messages stay in RabbitMQ. To move them, add --take.')
+  await takeMessages({ amqp, context, ignoreDeliveryLimit, report, source, target, version, vhost })
+  return reportOutput(report)
+}
+
+/** RabbitMQ shows the policies of a new queue only with its next statistics, which it collects every 5 s. */
+async function queuesWithPolicies(
+  { clock }: VerbContext,
+  source: ManagementApi,
+  vhost: string | undefined,
+): Promise<ComparedQueue[]> {
+  for (let left: number = STATISTICS.triesMax; ; left--) {
+    const queues = await queuesAt(source, vhost)
+    if (left === 0 || queues.every((each) => each.effective_policy_definition)) return queues
+    await new Promise<void>((resolve) => clock.after(STATISTICS.pauseMs, resolve))
+  }
+}
+
+/** A source with TLS is never read without it. */
+async function amqpUrlOf(source: ManagementApi, given: string | undefined): Promise<URL> {
+  if (given !== undefined) return urlOf(given, 'amqp://rabbit:5672')
+  const { hostname, port, protocol } = source.url
+  const { listeners = [] } = await source.json<{ listeners?: { protocol: string; port: number }[] }>(
+    'overview',
+  )
+  const [scheme, name] = protocol === 'https:' ? ['amqps', 'amqp/ssl'] : ['amqp', 'amqp']
+  const found = listeners.find((each) => each.protocol === name)
+  // behind mapped ports, the reported one can belong to another broker
+  if (found && listeners.some((each) => String(each.port) === port))
+    return new URL(`${scheme}://${hostname}:${found.port}`)
+  throw new MqError(
+    'invalidParameter',
+    `Cannot tell the AMQP port of the source. Add --source-amqp ${scheme}://${hostname}:PORT.`,
+  )
+}

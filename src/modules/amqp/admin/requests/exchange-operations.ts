@@ -1,0 +1,58 @@
+import type { ExchangeDefinition } from '../../model/types/definitions.ts'
+import type { VirtualHost } from '../../model/virtual-host.ts'
+import { DEFAULT_EXCHANGE } from '../../model/types/host-reports.ts'
+import { exchangeOf, nameOf, tableOf } from './host-fields.ts'
+import { hostPage } from './host-page.ts'
+import type { HostOperations } from './visit.ts'
+
+type Name = 'TERN_LIST_EXCHANGES' | `TERN_${'GET' | 'CREATE' | 'DELETE'}_EXCHANGE`
+
+export const exchangeOperations: HostOperations<Name> = {
+  TERN_LIST_EXCHANGES(request, visit) {
+    const { host, permit } = visit.enter()
+    return hostPage(visit.broker, request, {
+      items: host.exchanges.all(),
+      nameOf: ({ name }) => name || DEFAULT_EXCHANGE,
+      isVisible: ({ name }) => permit.sees(name),
+      rowOf: (exchange) => rowOf(host, exchange),
+    })
+  },
+
+  TERN_GET_EXCHANGE(request, visit) {
+    const [{ host, permit }, name] = [visit.enter(), exchangeOf(request)]
+    permit.toInspect('exchange', name)
+    return rowOf(host, host.exchanges.get(name))
+  },
+
+  TERN_CREATE_EXCHANGE(request, visit) {
+    const { host, permit } = visit.enter()
+    const exchange = {
+      name: exchangeOf(request),
+      type: nameOf(request, 'type'),
+      isDurable: true,
+      isAutoDelete: request.boolean('autoDelete'),
+      isInternal: request.boolean('internal'),
+      arguments: tableOf(request, 'arguments'),
+    }
+    permit.toDeclare('exchange', exchange.name, exchange.arguments)
+    visit.requirePort()
+    return { isNew: host.exchanges.declare(exchange) }
+  },
+
+  TERN_DELETE_EXCHANGE(request, visit) {
+    const [{ host, permit }, name] = [visit.enter(), exchangeOf(request)]
+    permit.require('configure', 'exchange', name)
+    const isMissing = !host.exchanges.find(name)
+    host.exchanges.delete(name, { ifUnused: request.boolean('ifUnused') })
+    return { isMissing }
+  },
+}
+
+function rowOf(host: VirtualHost, exchange: ExchangeDefinition): object {
+  const { isAutoDelete, isDurable, isInternal, name, type } = exchange
+  return {
+    ...{ vhost: host.name, exchange: name || DEFAULT_EXCHANGE, type, isDurable, isAutoDelete, isInternal },
+    arguments: exchange.arguments,
+    policy: host.exchanges.policiesOf(exchange).policy,
+  }
+}

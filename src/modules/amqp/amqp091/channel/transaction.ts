@@ -1,0 +1,48 @@
+import type { Charge } from '../../../../base/heap-budget.ts'
+import { TRANSACTION_BYTES_MAX } from '../../model/host-publisher.ts'
+import { unmet } from '../../model/types/host-error.ts'
+import type { RouteFinder } from '../../model/route-finder.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { PeerConnection } from '../../../../transport/peer-connection.ts'
+
+/** An estimate of the objects of a message or a method that waits. */
+export const KEPT_ITEM_BYTES = 256
+
+export interface Publication {
+  readonly message: QueueMessage
+  readonly isMandatory: boolean
+}
+
+/** The messages that wait for `tx.commit`. `Unacked` has the acknowledgements. */
+export class Transaction {
+  publications: { readonly isMandatory: boolean; readonly route: RouteFinder }[] = []
+  readonly #charge: Charge
+  #bytes = 0
+
+  constructor(peer: PeerConnection) {
+    this.#charge = peer.chargeOf('transactions')
+  }
+
+  /** @throws HostError; MqError outOfMemory */
+  add(route: RouteFinder, isMandatory: boolean): void {
+    if (this.#bytes > TRANSACTION_BYTES_MAX)
+      throw unmet(`transaction is larger than ${TRANSACTION_BYTES_MAX} bytes; commit more often`)
+    const { claims, message, queues, streams } = route
+    const bytes =
+      memoryBytesOf(message) + KEPT_ITEM_BYTES + 8 * (queues.length + streams.length + claims.length)
+    this.#charge.take(bytes)
+    this.publications.push({ isMandatory, route })
+    this.#bytes += bytes
+  }
+
+  clear(): void {
+    this.#charge.count(-this.#bytes)
+    this.publications = []
+    this.#bytes = 0
+  }
+}
+
+export function memoryBytesOf({ bodyBytes, exchange, headAt, headEnd, key, moreKeys }: QueueMessage): number {
+  const namesBytes = moreKeys.reduce((sum, each) => sum + 24 + each.length, exchange.length + key.length)
+  return KEPT_ITEM_BYTES + namesBytes + headEnd - headAt + bodyBytes
+}

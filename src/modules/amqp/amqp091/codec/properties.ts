@@ -1,0 +1,106 @@
+// The head of a message: the end of its header frame, which the broker stores as it came.
+//
+//     flags:short  property*        the highest bit says whether the first property is present, and so on
+import type { MessageProperties } from '../../model/types/message-format.ts'
+import { putInt16 } from '../../../../protocol/bytes/big-endian.ts'
+import { readTable, type TableChanges, writeTable } from './field-table.ts'
+import { WireReader } from './wire-reader.ts'
+import { WireWriter } from './wire-writer.ts'
+
+const TYPES = {
+  contentType: 'shortstr',
+  contentEncoding: 'shortstr',
+  headers: 'table',
+  deliveryMode: 'octet',
+  priority: 'octet',
+  correlationId: 'shortstr',
+  replyTo: 'shortstr',
+  expiration: 'shortstr',
+  messageId: 'shortstr',
+  timestamp: 'longlong',
+  type: 'shortstr',
+  userId: 'shortstr',
+  appId: 'shortstr',
+  clusterId: 'shortstr',
+} as const satisfies Record<keyof MessageProperties, string>
+
+type Name = keyof typeof TYPES
+
+export interface Property {
+  readonly name: Name
+  readonly type: (typeof TYPES)[Name]
+  readonly flag: number
+}
+
+export const PROPERTIES: readonly Property[] = (Object.keys(TYPES) as Name[]).map((name, index) => ({
+  name,
+  type: TYPES[name],
+  flag: 0x8000 >> index,
+}))
+
+/** No property has these bits, and they are never on the wire. So a stored head can use them. */
+export const SPARE_FLAGS = 3
+
+/** Properties to set. Undefined removes one. Headers are changed one by one. */
+export type HeadChanges = {
+  readonly [Each in Name]?: (Each extends 'headers' ? TableChanges : MessageProperties[Each]) | undefined
+}
+
+const EMPTY_HEAD = Buffer.alloc(2)
+
+/** @throws AmqpError */
+export function readProperties(head: WireReader): MessageProperties {
+  const flags = head.short()
+  const properties: Record<string, unknown> = {}
+  for (const { flag, name, type } of PROPERTIES)
+    if (flags & flag) properties[name] = type === 'table' ? readTable(head) : head[type]()
+  head.expectEnd()
+  return properties
+}
+
+/** Returns a new head. What is not changed keeps the bytes that it has in `base`. */
+export function headWith(changes: HeadChanges, base = new WireReader(EMPTY_HEAD)): Buffer {
+  const writer = new WireWriter().short(0)
+  let flags = base.short()
+  for (const { flag, name, type } of PROPERTIES) {
+    const { at, buffer } = base
+    const value = changes[name]
+    if (flags & flag) skipProperty(base, type)
+    if (value !== undefined) {
+      writeProperty(writer, type, value, flags & flag ? new WireReader(buffer, at, base.at) : undefined)
+      flags |= flag
+    } else if (name in changes) flags &= ~flag
+    else if (flags & flag) writer.raw(buffer, at, base.at)
+  }
+  const head = writer.bytes
+  putInt16(head, 0, flags)
+  return head
+}
+
+/** Moves from the start of a head to a property. @returns whether the head has it */
+export function seekProperty(head: WireReader, wanted: Name): boolean {
+  const flags = head.short()
+  for (const { flag, name, type } of PROPERTIES) {
+    if (name === wanted) return (flags & flag) !== 0
+    if (flags & flag) skipProperty(head, type)
+  }
+  return false
+}
+
+export function skipProperty(head: WireReader, type: Property['type']): void {
+  if (type === 'shortstr') head.skip(head.octet())
+  else if (type === 'table') head.skip(head.long())
+  else head.skip(type === 'octet' ? 1 : 8)
+}
+
+function writeProperty(
+  writer: WireWriter,
+  type: Property['type'],
+  value: string | number | TableChanges,
+  base: WireReader | undefined,
+): void {
+  if (typeof value === 'object') writeTable(writer, value, base)
+  else if (typeof value === 'string') writer.shortstr(value)
+  else if (type === 'octet') writer.octet(value)
+  else writer.longlong(value)
+}

@@ -1,0 +1,85 @@
+import { byteAt, int32At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
+import type { RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
+import { AmqpError } from './amqp-error.ts'
+
+const NO_BYTES: Buffer = Buffer.alloc(0)
+
+/** Reads the types of AMQP 0-9-1 §4.2.5 from a range of a buffer. Each method throws AmqpError at its end. */
+export class WireReader {
+  buffer: Buffer
+  at: number
+  end: number
+
+  constructor(buffer = NO_BYTES, at = 0, end = buffer.length) {
+    this.buffer = buffer
+    this.at = at
+    this.end = end
+  }
+
+  set(buffer = NO_BYTES, at = 0, end = buffer.length): this {
+    this.buffer = buffer
+    this.at = at
+    this.end = end
+    return this
+  }
+
+  /** @returns where the skipped bytes begin */
+  skip(bytes: number): number {
+    const { at } = this
+    if (bytes > this.end - at) throw undecodable('a field is longer than its frame or table')
+    this.at = at + bytes
+    return at
+  }
+
+  octet(): number {
+    return byteAt(this.buffer, this.skip(1))
+  }
+
+  short(): number {
+    return uint16At(this.buffer, this.skip(2))
+  }
+
+  long(): number {
+    return int32At(this.buffer, this.skip(4)) >>> 0
+  }
+
+  /** Rounded above 2^53. */
+  longlong(): number {
+    const high = this.long()
+    return high === 0 ? this.long() : high * 2 ** 32 + this.long()
+  }
+
+  shortstr(): string {
+    return this.buffer.toString('utf8', this.skip(this.octet()), this.at)
+  }
+
+  /** Like `shortstr`, for a text that is often the same as the last one of this slot. */
+  repeated(texts: RepeatedTexts, slot: number): string {
+    return texts.at(slot, this.buffer, this.skip(this.octet()), this.at)
+  }
+
+  /** Returns a view of the buffer. */
+  longstr(): Buffer {
+    return this.buffer.subarray(this.skip(this.long()), this.at)
+  }
+
+  /**
+   * Reads the size of a table or an array, and limits the reader to its content.
+   * @returns the former `end`, which the caller restores
+   */
+  enter(): number {
+    const { end } = this
+    const at = this.skip(this.long())
+    this.end = this.at
+    this.at = at
+    return end
+  }
+
+  expectEnd(): void {
+    if (this.at < this.end) throw undecodable(`${this.end - this.at} bytes follow the last field`)
+  }
+}
+
+export function undecodable(problem: string): AmqpError {
+  return new AmqpError('FRAME_ERROR', `cannot decode: ${problem}`)
+}

@@ -1,0 +1,236 @@
+import type { Caller } from '../../../../access/caller.ts'
+import type { HostLogin } from '../../../../access/host-login.ts'
+import { HostPermit } from '../../model/access/host-permit.ts'
+import type { Principal } from '../../../../auth/authority.ts'
+import { lackOfMemory } from '../../../../base/heap-budget.ts'
+import type {
+  ChannelFacts,
+  ConnectionFacts,
+  HostConnection,
+} from '../../model/types/clients.ts'
+import { tableOf } from '../../model/types/table.ts'
+import type { VirtualHost } from '../../model/virtual-host.ts'
+import type { ContentMemory } from '../../connections/content-memory.ts'
+import { rotate } from '../channel/deliveries.ts'
+import type { AmqpParts } from '../channel/session.ts'
+import type { Verdict } from '../channel/unacked.ts'
+import { AmqpError } from '../codec/amqp-error.ts'
+import { type FrameReader, METHOD_FRAME } from '../codec/frames.ts'
+import { readMethod } from '../codec/methods.ts'
+import { ChannelInput, type InputOwner } from './channel-input.ts'
+import { GetWindow } from './get-window.ts'
+import type { AmqpPeer, Handshake } from './handshake.ts'
+
+/** Reading pauses above this size of waiting commands. While the disk is full, consumers depend on further reading. */
+const BACKLOG_BYTES_MAX = 256 * 1024
+const BLOCKED_BYTES_MAX = 8 * 1024 * 1024
+
+/** An estimate for the memory budget. */
+const CHANNEL_BYTES = 1536
+
+export interface SessionPeer extends AmqpPeer {
+  readonly memory: ContentMemory
+  /** Makes it call `runNext`, and read again if it has paused. */
+  proceed(): void
+  fail(error: AmqpError, methodId: number): void
+}
+
+/** A connection in a virtual host, with its channels. */
+export class OpenSession implements InputOwner, HostConnection {
+  readonly parts: AmqpParts
+  readonly peer: SessionPeer
+  readonly terms: Handshake
+  readonly host: VirtualHost
+  permit: HostPermit
+  readonly window: GetWindow = new GetWindow(this)
+  readonly inputs = new Map<number, ChannelInput>()
+  readonly #connectedMs: number
+  /** Channels whose wait has ended. */
+  readonly #woken: ChannelInput[] = []
+  #backlogBytes = 0
+  #blockedCount = 0
+  #isEnded = false
+  /** As it was when the permissions of the consumers were last checked. */
+  #user: Principal | undefined
+
+  /** @throws HostError */
+  constructor(parts: AmqpParts, peer: SessionPeer, terms: Handshake, login: HostLogin, host: string) {
+    this.parts = parts
+    this.peer = peer
+    this.terms = terms
+    this.host = parts.broker.hosts.connect(host, this)
+    this.permit = new HostPermit(login, this.host)
+    this.#connectedMs = parts.broker.host.clock.nowMs()
+  }
+
+  get user(): string {
+    return this.permit.login.name
+  }
+
+  get caller(): Caller {
+    return this.permit.login.caller
+  }
+
+  get memory(): ContentMemory {
+    return this.peer.memory
+  }
+
+  get isBlocked(): boolean {
+    return this.#blockedCount > 0
+  }
+
+  /** Whether no more frames may be read. A message that has claimed its memory is read to its end. */
+  get isFull(): boolean {
+    if (this.#backlogBytes === 0) return false
+    const bytesMax = this.isBlocked ? BLOCKED_BYTES_MAX : BACKLOG_BYTES_MAX
+    return (
+      this.#backlogBytes > bytesMax || (this.parts.budget.memory.isScarce && this.memory.expectedBytes === 0)
+    )
+  }
+
+  /** Whether all commands have ended. */
+  get isIdle(): boolean {
+    for (const input of this.inputs.values()) if (!input.isIdle) return false
+    return true
+  }
+
+  get isThrottled(): boolean {
+    return [...this.inputs.values()].some(({ isThrottled }) => isThrottled)
+  }
+
+  /** Takes a frame of a channel other than 0. @throws AmqpError */
+  frame({ channel, payload, type }: FrameReader): void {
+    const input = this.inputs.get(channel)
+    if (input) input.frame(type, payload)
+    else if (type !== METHOD_FRAME)
+      throw new AmqpError('UNEXPECTED_FRAME', 'expected method frame, got non method frame instead')
+    else if (readMethod(payload).name === 'channel.open') this.#open(channel)
+    else throw new AmqpError('CHANNEL_ERROR', "expected 'channel.open'")
+  }
+
+  /** Runs a command that has waited. @returns whether there was one */
+  runNext(): boolean {
+    const woken = this.#woken
+    for (; woken.length > 0; woken.shift()) if (woken[0]?.runNext()) return true
+    return false
+  }
+
+  checkLogin(): void {
+    const { login } = this.permit
+    if (!login.mayEnter(this.host.name))
+      this.force(
+        `user '${login.name}' is deleted or changed, or has lost its access to vhost '${this.host.name}'`,
+      )
+  }
+
+  tick(): void {
+    const user = this.parts.accounts.principal(this.permit.login.name)
+    this.checkLogin()
+    for (const input of this.inputs.values()) input.tick(user !== this.#user)
+    this.#user = user
+  }
+
+  /** RabbitMQ ignores the secret of a user with a password, so a wrong one leaves the login as it is. */
+  async updateSecret(password: string): Promise<void> {
+    const login = await this.terms.logIn(
+      { user: this.permit.login.name, password },
+      'connection.update-secret',
+    )
+    if (login) this.permit = new HostPermit(login, this.host)
+    this.peer.send('connection.update-secret-ok')
+  }
+
+  /** Stops the deliveries, and resolves when the commands under way have their replies and confirms. */
+  async finish(): Promise<void> {
+    this.window.close()
+    await Promise.allSettled(
+      [...this.inputs.values()].flatMap(({ channel, work }) => [work, channel.stored()]),
+    )
+  }
+
+  /** @returns the parts of the work that need several turns */
+  end(verdict: Verdict): Promise<void>[] {
+    this.#isEnded = true
+    this.window.close()
+    const works = Array.from(this.inputs.values(), (input) => input.end(verdict))
+    this.parts.broker.hosts.traffic.channelsClosed += this.inputs.size
+    this.inputs.clear()
+    return [...works, this.host.disconnect(this)].filter((work) => work !== undefined)
+  }
+
+  resumeConsumers(): void {
+    for (const { channel } of this.inputs.values()) channel.consuming?.resume()
+    rotate(this.inputs)
+  }
+
+  wake(input: ChannelInput): void {
+    if (!input.isIdle) this.#woken.push(input)
+    this.peer.proceed()
+  }
+
+  countBacklog(bytes: number): void {
+    this.#backlogBytes += bytes
+    this.peer.countMemory(bytes)
+  }
+
+  countBlocked(reason: string | undefined): void {
+    const wasBlocked = this.isBlocked
+    this.#blockedCount += reason === undefined ? -1 : 1
+    if (this.isBlocked === wasBlocked || this.#isEnded || !this.terms.takesBlocked) return
+    if (reason === undefined) this.peer.send('connection.unblocked')
+    else this.peer.send('connection.blocked', { reason })
+  }
+
+  remove(number: number): void {
+    if (this.inputs.delete(number)) this.parts.broker.hosts.traffic.channelsClosed++
+    this.peer.chargeOf('consumers').count(-CHANNEL_BYTES)
+  }
+
+  fail(error: AmqpError, methodId: number): void {
+    this.peer.fail(error, methodId)
+  }
+
+  force(reason: string): void {
+    this.fail(new AmqpError('CONNECTION_FORCED', reason), 0)
+  }
+
+  checkTopic(topic: string, action: 'Pub' | 'Sub'): void {
+    this.permit.toUseTopic(topic, action)
+  }
+
+  facts(): ConnectionFacts {
+    const { address, local, remote } = this.peer
+    const { channelsMax, frameBytesMax, heartbeatSeconds, isTls, mechanism, properties } = this.terms
+    return {
+      name: `${address} -> ${local.host}:${local.port}`,
+      host: this.host.name,
+      user: this.permit.login.name,
+      protocol: 'AMQP 0-9-1',
+      ...{ mechanism, remote, local, isTls, heartbeatSeconds, frameBytesMax, channelsMax },
+      isBlocked: this.isBlocked,
+      connectedMs: this.#connectedMs,
+      channelCount: this.inputs.size,
+      clientProperties: tableOf(properties),
+    }
+  }
+
+  *channels(): Iterable<ChannelFacts> {
+    for (const { channel } of this.inputs.values()) if (channel.isOpen) yield channel.facts()
+  }
+
+  #open(number: number): void {
+    const { channelsMax } = this.terms
+    if (this.inputs.size >= channelsMax)
+      throw new AmqpError(
+        'NOT_ALLOWED',
+        `number of channels opened (${this.inputs.size}) has reached the negotiated channel_max (${channelsMax})`,
+      )
+    const charge = this.peer.chargeOf('consumers')
+    if (!charge.hasRoom) throw new AmqpError('RESOURCE_ERROR', lackOfMemory('consumers'))
+    charge.count(CHANNEL_BYTES)
+    const input = new ChannelInput(this, number)
+    this.inputs.set(number, input)
+    this.parts.broker.hosts.traffic.channelsOpened++
+    input.channel.send('channel.open-ok')
+  }
+}

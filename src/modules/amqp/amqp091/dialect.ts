@@ -1,0 +1,22 @@
+import type { Dialect } from '../../../protocol/model/dialect.ts'
+import { replicasWithoutPort } from '../../../protocol/model/port-checks.ts'
+import { AMQP_ADDRESS_INFO, AMQP_MARKS_INFO, AMQP_WARNING_INFO } from '../../../protocol/model/port-facts.ts'
+
+/** The protocol header, and the start of a heartbeat frame with the mark. The frame never ends, so it causes no error. */
+export const PROBE_PREFIX: Buffer = Buffer.from('AMQP\0\0\x09\x01\x08\0\0\0\0\0\x08', 'latin1')
+
+export const amqpDialect: Dialect = {
+  name: 'amqp',
+  title: 'AMQP',
+  checks: {
+    title: 'AMQP',
+    clients: 'AMQP clients',
+    addressSetting: 'advertisedAmqpAddress',
+    addressKey: AMQP_ADDRESS_INFO,
+    marksKey: AMQP_MARKS_INFO,
+    warningKey: AMQP_WARNING_INFO,
+    needsLeader: true,
+    encodeProbe: (mark) => Buffer.concat([PROBE_PREFIX, Buffer.from(mark, 'hex')]),
+    checkCoverage: (brokers) => replicasWithoutPort(brokers, { title: 'AMQP', setting: 'amqpListenPort' }),
+  },
+}

@@ -1,0 +1,96 @@
+import { isUtf8 } from 'node:buffer'
+import { KEY_HEADER } from '../../model/formats/record-headers.ts'
+import { GROUP_HEADER, type JmsFormat, SEQUENCE_HEADER } from '../../model/types/jms-format.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { isAscii } from '../../../../protocol/bytes/repeated-text.ts'
+import { DEFAULT_PRIORITY, type JmsBody, type JmsHead } from '../../model/jms-message/content.ts'
+import { jsonOf } from '../../model/jms-message/plain-body.ts'
+import { replyDestinationOf } from '../../model/jms-message/reply-address.ts'
+import type { Typed, TypedMap } from '../../model/jms-message/typed.ts'
+import { skipValue } from '../codec/field-table.ts'
+import { readProperties, seekProperty } from '../codec/properties.ts'
+import { encodedFields, readTyped, readTypedTable } from '../codec/typed-table.ts'
+import { WireReader } from '../codec/wire-reader.ts'
+import { changedHead, FORMAT_ID } from './head-scan.ts'
+
+const TEXT_TYPE = /^(text\/|application\/([^;]*\+)?(json|xml)\s*(;|$))/i
+const OTHER_CHARSET = /charset=(?!"?(utf-?8|us-ascii))/i
+/** Spring AMQP names the character set in `content-encoding`. */
+const NO_ENCODING = /^(utf-?8|identity|)$/i
+
+/** The messages of AMQP 0-9-1, of MQTT and of topics, as JMS and STOMP clients see them. */
+export class JmsView implements JmsFormat {
+  readonly id = FORMAT_ID
+  readonly #reader = new WireReader()
+
+  headOf(message: QueueMessage): JmsHead {
+    const basic = readProperties(this.#start(message))
+    const properties = seekProperty(this.#start(message), 'headers')
+      ? readTypedTable(this.#reader)
+      : new Map<string, Typed>()
+    if (!properties.delete(GROUP_HEADER)) properties.delete(KEY_HEADER)
+    properties.delete(SEQUENCE_HEADER)
+    const timestampMs = (basic.timestamp ?? 0) * 1000
+    return {
+      isPersistent: basic.deliveryMode === 2,
+      priority: Math.min(basic.priority ?? DEFAULT_PRIORITY, 9),
+      timestampMs: Number.isSafeInteger(timestampMs) ? timestampMs : 0,
+      messageId: basic.messageId,
+      correlationId: basic.correlationId,
+      replyTo: basic.replyTo ? replyDestinationOf(basic.replyTo) : undefined,
+      type: basic.type,
+      userId: basic.userId,
+      contentType: basic.contentType,
+      contentEncoding: basic.contentEncoding,
+      properties,
+      ...this.groupOf(message),
+    }
+  }
+
+  bodyOf(message: QueueMessage): JmsBody {
+    const bytes = message.body.subarray(message.bodyAt, message.bodyEnd)
+    const type = this.#text(message, 'contentType')
+    const isText =
+      TEXT_TYPE.test(type) &&
+      !OTHER_CHARSET.test(type) &&
+      NO_ENCODING.test(this.#text(message, 'contentEncoding')) &&
+      // the message of a topic has its type from this header, and is always bytes
+      this.#header(message, 'content-type') === null &&
+      isUtf8(bytes)
+    return { kind: isText ? 'text' : 'bytes', bytes }
+  }
+
+  groupOf(message: QueueMessage): Pick<JmsHead, 'groupId' | 'groupSequence'> | undefined {
+    const id = this.#header(message, GROUP_HEADER) ?? this.#header(message, KEY_HEADER)
+    if (id === null) return undefined
+    const sequence = Number(asText(this.#header(message, SEQUENCE_HEADER)))
+    return { groupId: asText(id), groupSequence: sequence === (sequence | 0) ? sequence : undefined }
+  }
+
+  headWith(message: QueueMessage, properties: TypedMap): Buffer {
+    return changedHead(message, { headers: encodedFields(properties) })
+  }
+
+  #text(message: QueueMessage, name: 'contentType' | 'contentEncoding'): string {
+    return seekProperty(this.#start(message), name) ? this.#reader.shortstr() : ''
+  }
+
+  #header(message: QueueMessage, name: string): Typed {
+    const reader = this.#start(message)
+    if (!seekProperty(reader, 'headers')) return null
+    for (reader.enter(); reader.at < reader.end; skipValue(reader)) {
+      const at = reader.skip(reader.octet())
+      if (reader.at - at === name.length && isAscii(reader.buffer, at, name)) return readTyped(reader)
+    }
+    return null
+  }
+
+  #start({ head, headAt, headEnd }: QueueMessage): WireReader {
+    return this.#reader.set(head, headAt, headEnd)
+  }
+}
+
+function asText(value: Typed): string {
+  if (Buffer.isBuffer(value)) return value.toString(isUtf8(value) ? 'utf8' : 'base64')
+  return typeof value === 'string' ? value : jsonOf(value)
+}

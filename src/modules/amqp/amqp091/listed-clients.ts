@@ -1,0 +1,42 @@
+import { tableOf, type Value } from '../model/types/table.ts'
+import type { ListedClient } from '../../../protocol/model/listed-client.ts'
+import type { OpenSession } from './connection/open-session.ts'
+
+/** By the `platform` and the `product` of a client. */
+const LANGUAGES: readonly (readonly [RegExp, string])[] = [
+  [/node|javascript/i, 'NODE_JS'],
+  [/java/i, 'JAVA'],
+  [/python|py-amqp/i, 'PYTHON'],
+  [/\.net/i, 'DOTNET'],
+  [/golang/i, 'GO'],
+  [/rust/i, 'RUST'],
+  [/php/i, 'PHP'],
+  [/ruby/i, 'RUBY'],
+]
+
+/** Shows connections to the tools. One that has done nothing yet counts as a producer. */
+export function* listedClients(sessions: Iterable<OpenSession>): Iterable<ListedClient> {
+  for (const { inputs, parts, peer, permit, terms } of sessions) {
+    const { clock } = parts.broker.host
+    const { connection_name: name, platform, product, version } = tableOf(terms.properties)
+    const library = `${shown(platform)} ${shown(product)}`
+    const row = {
+      client: `${shown(name) || permit.login.name}@${peer.address}`,
+      group: '',
+      address: peer.address,
+      language: LANGUAGES.find(([pattern]) => pattern.test(library))?.[1] ?? 'OTHER',
+      version: shown(version),
+      protocol: 'amqp',
+      heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + peer.lastActiveMs),
+    }
+    const channels = [...inputs.values()].map(({ channel }) => channel)
+    const consumes = channels.some(({ consuming }) => consuming)
+    if (!consumes || channels.some(({ hasPublished }) => hasPublished)) yield { ...row, kind: 'producer' }
+    if (consumes) yield { ...row, kind: 'consumer' }
+  }
+}
+
+/** The list of all clients must fit into one frame. */
+function shown(value: Value | undefined): string {
+  return typeof value === 'string' ? value.slice(0, 255) : ''
+}

@@ -1,0 +1,58 @@
+import type { Table } from '../../../model/types/table.ts'
+import type { VirtualHost } from '../../../model/virtual-host.ts'
+import { bindingJson, exchangeJson, hostJson, policyJson, queueJson } from '../items/topology-json.ts'
+import { permissionsJson, type ShownUser, userJson } from '../items/user-json.ts'
+import { isBuiltIn } from './sections.ts'
+
+/** Their items are created while the response is sent. */
+type Lists = Record<string, Iterable<Table>>
+
+const OF_HOST = {
+  parameters: parametersOf,
+  policies: ({ policies }) => policies.all().map((policy) => ({ name: policy.name, ...policyJson(policy) })),
+  // RabbitMQ ignores a section that it does not know
+  default_delivery_limits: ({ settings }) => (settings.lacksDeliveryLimit ? [{ value: -1 }] : []),
+  *queues({ queues }) {
+    for (const queue of queues.all()) if (!queues.ownerOf(queue)) yield queueJson(queues.definitionOf(queue))
+  },
+  *exchanges({ exchanges }) {
+    for (const exchange of exchanges.all()) if (!isBuiltIn(exchange.name)) yield exchangeJson(exchange)
+  },
+  *bindings({ bindings, queues }) {
+    for (const binding of bindings.all()) {
+      const queue = binding.kind === 'queue' && queues.find(binding.destination)
+      if (!queue || !queues.ownerOf(queue)) yield bindingJson(binding)
+    }
+  },
+} satisfies Record<string, (host: VirtualHost) => Iterable<Table>>
+
+/** The definitions of one virtual host. They do not name it. */
+export function hostDefinitions(host: VirtualHost): Lists {
+  return Object.fromEntries(Object.entries(OF_HOST).map(([name, itemsOf]) => [name, itemsOf(host)]))
+}
+
+/** @param others the exports of the other groups */
+export function allDefinitions(
+  hosts: readonly VirtualHost[],
+  users: readonly ShownUser[],
+  others: readonly Lists[],
+): Lists {
+  function* ofAll(name: string, itemsOf: (host: VirtualHost) => Iterable<Table>): Iterable<Table> {
+    for (const host of hosts) for (const item of itemsOf(host)) yield { vhost: host.name, ...item }
+    for (const lists of others) yield* lists[name] ?? []
+  }
+  return {
+    users: users.map(userJson),
+    vhosts: [...hosts.map(hostJson), ...others.flatMap(({ vhosts = [] }) => [...vhosts])],
+    permissions: permissionsJson(users, 'permissions'),
+    topic_permissions: permissionsJson(users, 'topicPermissions'),
+    global_parameters: [],
+    ...Object.fromEntries(Object.entries(OF_HOST).map(([name, itemsOf]) => [name, ofAll(name, itemsOf)])),
+  }
+}
+
+export function* parametersOf({ operatorPolicies, settings: { limits } }: VirtualHost): Iterable<Table> {
+  if (Object.keys(limits).length > 0) yield { component: 'vhost-limits', name: 'limits', value: limits }
+  for (const policy of operatorPolicies.all())
+    yield { component: 'operator_policy', name: policy.name, value: policyJson(policy) }
+}

@@ -1,0 +1,137 @@
+// RabbitMQ's JSON for virtual hosts and their content. The API and definitions have the same fields.
+import type { Broker } from '../../../../../broker/broker.ts'
+import {
+  type Binding,
+  type ExchangeDefinition,
+  type HostSettings,
+  type Policy,
+  QUEUE_TYPES,
+  type QueueDefinition,
+} from '../../../model/types/definitions.ts'
+import type { Table } from '../../../model/types/table.ts'
+import type { VirtualHost } from '../../../model/virtual-host.ts'
+import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
+import { objectAt, tableAt, tagsOf } from './json-input.ts'
+
+/** Some releases of RabbitMQ write the text `undefined` for a missing queue type. */
+const NO_TYPE: readonly unknown[] = [undefined, '', 'undefined']
+
+/** As in RabbitMQ, they replace the settings of an existing host if they are omitted. Its flags and limits stay. */
+export const OMITTED_HOST_SETTINGS: Partial<HostSettings> = {
+  description: '',
+  tags: [],
+  defaultQueueType: 'classic',
+}
+
+/** RabbitMQ 3.11.0 had the second name. */
+const TYPE_FIELDS = ['default_queue_type', 'defaultqueuetype']
+
+export function readHost(fields: JsonFields): Partial<HostSettings> {
+  const [type] = TYPE_FIELDS.filter((name) => !NO_TYPE.includes(fields.raw(name)))
+  return {
+    ...(fields.has('metadata') && readHost(objectAt(fields, 'metadata'))),
+    ...(fields.has('description') && { description: fields.text('description') }),
+    ...(fields.has('tags') && { tags: tagsOf(fields) }),
+    ...(type && { defaultQueueType: fields.word(type, QUEUE_TYPES) }),
+    ...(fields.has('tracing') && { isTraced: fields.flag('tracing') }),
+    ...(fields.has('protected_from_deletion') && { isProtected: fields.flag('protected_from_deletion') }),
+  }
+}
+
+/** Leaves out the flags that the broker cannot store yet, so that the rest of a request works during an upgrade. */
+export function storable(
+  { queues }: Broker,
+  settings: Partial<HostSettings>,
+  warn: (what: string) => void,
+): Partial<HostSettings> {
+  const { isProtected, isTraced, ...others } = settings
+  if (isTraced) warn('tracing')
+  if (queues.allowsNewRules) return settings
+  if (isProtected) warn('protected_from_deletion before ternmq cluster upgrade')
+  return others
+}
+
+export function hostJson({
+  name,
+  settings: { defaultQueueType, description, isProtected, tags },
+}: Pick<VirtualHost, 'name' | 'settings'>): Table {
+  const metadata = { description, tags, default_queue_type: defaultQueueType }
+  return {
+    name,
+    ...metadata,
+    metadata: { ...metadata, ...(isProtected && { protected_from_deletion: true }) },
+  }
+}
+
+/** @param isDurable the default. As in RabbitMQ, it is true in definitions, and false for a PUT */
+export function readQueue(name: string, fields: JsonFields, isDurable = false): QueueDefinition {
+  const { 'x-queue-type': given, ...others } = tableAt(fields, 'arguments')
+  const type = [given, fields.optionalText('type')].find((each) => !NO_TYPE.includes(each))
+  return {
+    name,
+    ...readLifetime(fields, isDurable),
+    isExclusive: false,
+    arguments: type ? { ...others, 'x-queue-type': type } : others,
+  }
+}
+
+export function queueJson(queue: QueueDefinition & { readonly type: string }): Table {
+  return { ...declaredJson(queue), arguments: { ...queue.arguments, 'x-queue-type': queue.type } }
+}
+
+/** See `readQueue`. */
+export function readExchange(name: string, fields: JsonFields, isDurable = false): ExchangeDefinition {
+  const [type, isInternal] = [fields.text('type', 'direct'), fields.flag('internal', false)]
+  return {
+    name,
+    type,
+    ...readLifetime(fields, isDurable),
+    isInternal,
+    arguments: tableAt(fields, 'arguments'),
+  }
+}
+
+export function exchangeJson(exchange: ExchangeDefinition): Table {
+  return { ...declaredJson(exchange), internal: exchange.isInternal, arguments: exchange.arguments }
+}
+
+export type BindingEnds = Pick<Binding, 'destination' | 'kind' | 'source'>
+
+export function readBinding(ends: BindingEnds, fields: JsonFields): Binding {
+  return { ...ends, key: fields.text('routing_key', ''), arguments: tableAt(fields, 'arguments') }
+}
+
+export function bindingJson({ arguments: table, destination, key, kind, source }: Binding): Table {
+  return { source, destination, destination_type: kind, routing_key: key, arguments: table }
+}
+
+export function readPolicy(name: string, fields: JsonFields): Policy {
+  return {
+    name,
+    pattern: fields.text('pattern'),
+    applyTo: fields.text('apply-to', '') || 'all',
+    priority: fields.number('priority', 0),
+    definition: tableAt(fields, 'definition'),
+  }
+}
+
+/** Without the name. */
+export function policyJson({ applyTo, definition, pattern, priority }: Policy): Table {
+  return { pattern, 'apply-to': applyTo, definition, priority }
+}
+
+function readLifetime(
+  fields: JsonFields,
+  isDurable: boolean,
+): Pick<QueueDefinition, 'isAutoDelete' | 'isDurable'> {
+  return { isDurable: fields.flag('durable', isDurable), isAutoDelete: fields.flag('auto_delete', false) }
+}
+
+function declaredJson({
+  isAutoDelete,
+  isDurable,
+  name,
+  type,
+}: Omit<ExchangeDefinition, 'isInternal'>): Table {
+  return { name, type, durable: isDurable, auto_delete: isAutoDelete }
+}

@@ -1,0 +1,83 @@
+import { MqError } from '../../../../../base/errors.ts'
+import { Charge } from '../../../../../base/heap-budget.ts'
+import type { HttpResponse } from '../../../../../base/http-server.ts'
+import { firstFew } from '../../../../../base/written/first-few.ts'
+import { WRITTEN_BYTES_MAX } from '../../../../../base/written/text.ts'
+import { valueCountOf } from '../../../../../protocol/json/json-shape.ts'
+import { type DefinitionsReport, problemCountOf } from '../../../model/types/definitions-report.ts'
+import { allDefinitions, hostDefinitions } from '../definitions/definitions-export.ts'
+import { DefinitionsImport, readDefinitions } from '../definitions/definitions-import.ts'
+import type { Call } from './call.ts'
+import { otherParts, partOf } from './other-groups.ts'
+import { productJson } from './overview.ts'
+import { json, longJson, NO_CONTENT } from './responses.ts'
+import { type Route, route } from './route.ts'
+
+/** The memory of a parsed file: for each of its bytes, and for each of its values. */
+const [PARSED_BYTES_PER_BYTE, VALUE_BYTES] = [3, 32]
+
+export const definitionRoutes: readonly Route[] = [
+  route('GET definitions/:vhost?', 'administrator', exported, { audit: 'changes' }),
+  route('POST definitions/:vhost?', 'administrator', imported, { bodyBytesMax: WRITTEN_BYTES_MAX }),
+]
+
+async function exported(call: Call): Promise<HttpResponse> {
+  const product = productJson(call)
+  const users = call.users.all().filter(({ name }) => call.parts.accounts.principal(name)?.grants)
+  const lists = call.names.has('vhost')
+    ? hostDefinitions(call.host)
+    : allDefinitions(call.hosts, users, await otherParts(call))
+  return longJson({ rabbit_version: product.rabbitmq_version, ...product, ...lists })
+}
+
+async function importing(call: Call, charge: Charge): Promise<DefinitionsReport> {
+  const vhost = call.names.has('vhost') ? call.host.name : undefined
+  charge.take(PARSED_BYTES_PER_BYTE * call.body.length)
+  const content = await uploaded(call)
+  charge.take(VALUE_BYTES * (valueCountOf(content) ?? 0))
+  const file = readDefinitions({ path: 'definitions', content, kind: 'invalidParameter' })
+  return new DefinitionsImport(call.parts, {
+    by: call.login.name,
+    actor: call,
+    vhost,
+    forward: (group, lists) => partOf(call, group, '?report=true', lists),
+  }).run([file])
+}
+
+async function imported(call: Call): Promise<HttpResponse> {
+  const charge = new Charge(call.broker.memory, 'definitions')
+  const report = await importing(call, charge).finally(() => charge.close())
+  const { problems, taken } = report
+  const linesOf = (some: typeof problems): string[] =>
+    firstFew(
+      some.map(({ item, reason }) => `${item}: ${reason}`),
+      undefined,
+      problemCountOf(some),
+    )
+  const failures = problems.filter(({ isFailure }) => isFailure)
+  call.details = Object.entries({ ...taken, notTaken: problemCountOf(failures) })
+    .map((pair) => pair.join('='))
+    .join(' ')
+  // most tools do not show the body of a success
+  if (problems.length > 0)
+    call.broker.host.log.warn(
+      { problems: linesOf(problems.toReversed()) },
+      'definitions were imported with problems',
+    )
+  if (failures.length > 0 && !call.flag('report'))
+    return json(
+      { error: 'bad_request', reason: `all was imported except: ${linesOf(failures).join('; ')}`, ...report },
+      400,
+    )
+  return problems.length > 0 || call.flag('report') ? json(report) : NO_CONTENT
+}
+
+/** The body, or the field `file` of a form. */
+async function uploaded({ body, request }: Call): Promise<Buffer> {
+  const type = request.header('content-type') ?? ''
+  if (!/^multipart\/form-data/i.test(type)) return body
+  const form = await new Response(body, { headers: { 'content-type': type } }).formData().catch((cause) => {
+    throw new MqError('badBody', 'the form is malformed', { cause })
+  })
+  return Buffer.from(await new Response(form.get('file')).arrayBuffer())
+}

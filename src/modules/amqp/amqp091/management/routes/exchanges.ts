@@ -1,0 +1,47 @@
+import type { ExchangeDefinition } from '../../../model/types/definitions.ts'
+import type { Table } from '../../../model/types/table.ts'
+import type { VirtualHost } from '../../../model/virtual-host.ts'
+import { exchangeJson, readExchange } from '../items/topology-json.ts'
+import type { Call } from './call.ts'
+import { listInHosts, one } from './listing.ts'
+import { created, found, NO_CONTENT } from './responses.ts'
+import { type Route, route } from './route.ts'
+
+export const exchangeRoutes: readonly Route[] = [
+  route('GET exchanges/:vhost?', 'management', (call) =>
+    listInHosts(
+      call,
+      ({ exchanges }) => exchanges.all(),
+      (host, exchange) => rowOf(call, host, exchange),
+    ),
+  ),
+  route('GET exchanges/:vhost/:exchange', 'management', (call) =>
+    one(call, rowOf(call, call.host, exchangeOf(call))),
+  ),
+  route('PUT exchanges/:vhost/:exchange', 'management', (call) => {
+    const exchange = readExchange(call.exchangeName(), call.fields())
+    call.permit.toDeclare('exchange', exchange.name, exchange.arguments)
+    return created(call.host.exchanges.declare(exchange))
+  }),
+  route('DELETE exchanges/:vhost/:exchange', 'management', (call) => {
+    const { name } = exchangeOf(call)
+    call.permit.require('configure', 'exchange', name)
+    call.host.exchanges.delete(name, { ifUnused: call.flag('if-unused') })
+    return NO_CONTENT
+  }),
+]
+
+export function exchangeOf(call: Call): ExchangeDefinition {
+  return found(call.host.exchanges.find(call.exchangeName()))
+}
+
+function rowOf({ broker }: Call, { exchanges, name }: VirtualHost, exchange: ExchangeDefinition): Table {
+  const { policy } = exchanges.policiesOf(exchange)
+  const counts = broker.hosts.traffic.of(exchange)
+  return {
+    vhost: name,
+    ...exchangeJson(exchange),
+    ...(policy !== undefined && { policy }),
+    ...(counts && { message_stats: { publish_in: counts.received, publish_out: counts.routed } }),
+  }
+}

@@ -1,0 +1,42 @@
+// What tools ask before they use a feature of RabbitMQ.
+import type { Table } from '../../../model/types/table.ts'
+import { parametersOf } from '../definitions/definitions-export.ts'
+import { list, listOfGroups } from './listing.ts'
+import { found } from './responses.ts'
+import { type Route, route } from './route.ts'
+
+/** Those of RabbitMQ's flags that stand for something that clients can use here. */
+const FEATURE_FLAGS = Object.entries({
+  implicit_default_bindings: 'Each queue is bound to the default exchange',
+  quorum_queue: 'Queues of the type quorum',
+  stream_queue: 'Queues of the type stream',
+  virtual_host_metadata: 'Descriptions and tags of virtual hosts',
+}).map(([name, desc]) => ({
+  name,
+  desc,
+  doc_url: '',
+  state: 'enabled',
+  stability: 'required',
+  provided_by: 'rabbit',
+}))
+
+export const featureRoutes: readonly Route[] = [
+  route('GET feature-flags', 'management', (call) => list(call, FEATURE_FLAGS)),
+  route('GET parameters/:component?/:vhost?', 'policymaker', (call) => {
+    const rows = call.hosts.flatMap((host) =>
+      [...parametersOf(host)].map((row): Table => ({ vhost: host.name, ...row })),
+    )
+    return listOfGroups(
+      call,
+      rows.filter(({ component }) => component === (call.names.get('component') ?? component)),
+    )
+  }),
+  route('GET user-limits/:user?', 'management', (call) => {
+    if (call.names.has('user')) found(call.users.find(call.name('user')))
+    return list(call, [])
+  }),
+  route('GET global-parameters', 'policymaker', (call) => list(call, [])),
+  ...['deprecated-features', 'deprecated-features/used', 'extensions', 'federation-links/:vhost?'].map(
+    (path) => route(`GET ${path}`, 'management', (call) => list(call, [])),
+  ),
+]

@@ -1,0 +1,117 @@
+import type { HttpResponse } from '../../../../../base/http-server.ts'
+import { RELEASE } from '../../../../../base/release.ts'
+import { isTable, type Table } from '../../../model/types/table.ts'
+import { EXCHANGE_TYPES } from '../../../model/routing/exchange-types.ts'
+import { nodeFiguresOf } from '../../../../../broker/admin/reports/node-figures.ts'
+import type { Call } from './call.ts'
+import { selected } from './connections.ts'
+import { list, one } from './listing.ts'
+import { otherParts } from './other-groups.ts'
+import { found } from './responses.ts'
+import { type Route, route } from './route.ts'
+import { backlogJson, backlogOf, messageStats } from './statistics.ts'
+
+type Listener = {
+  readonly node: string
+  readonly protocol: string
+  readonly ip_address: string
+  readonly port: number
+}
+
+export const overviewRoutes: readonly Route[] = [
+  route('GET overview', 'management', overview),
+  route('GET cluster-name', 'management', (call) =>
+    one(call, { name: call.broker.settings.brokerClusterName }),
+  ),
+  route('GET nodes', 'monitor', (call) => list(call, [nodeRow(call)])),
+  route('GET nodes/:node', 'monitor', (call) =>
+    one(call, found(call.name('node') === call.node && nodeRow(call))),
+  ),
+  route('GET nodes/:node/memory', 'monitor', (call) => {
+    found(call.name('node') === call.node)
+    return one(call, {
+      memory: { strategy: 'rss', total: { rss: call.parts.server.usage.residentBytes() ?? null } },
+    })
+  }),
+]
+
+export function productJson({ parts }: Call): Table {
+  const version = parts.server.config.properties().amqpVersion ?? ''
+  return { rabbitmq_version: version, product_name: 'TernMQ', product_version: RELEASE.version }
+}
+
+export function listenersOf({ node, parts }: Call): Listener[] {
+  return [...parts.server.endpoints()].map(([name, { host, port }]) => ({
+    node,
+    protocol: name === parts.access.protocol ? 'http' : name,
+    ip_address: host,
+    port,
+  }))
+}
+
+async function overview(call: Call): Promise<HttpResponse> {
+  const { broker, monitoredHosts: hosts, node } = call
+  const backlog = await backlogOf(broker, hosts)
+  const [connections, product] = [[...selected(call)], productJson(call)]
+  const own: Table = {
+    ...product,
+    management_version: product.rabbitmq_version ?? '',
+    cluster_name: broker.settings.brokerClusterName,
+    exchange_types: EXCHANGE_TYPES.map((name) => ({ name, enabled: true })),
+    rates_mode: 'basic',
+    disable_stats: false,
+    queue_totals: backlogJson(backlog),
+    object_totals: {
+      connections: connections.length,
+      channels: connections.reduce((sum, each) => sum + each.facts().channelCount, 0),
+      consumers: backlog.consumers,
+      exchanges: hosts.reduce((sum, { exchanges }) => sum + exchanges.count, 0),
+      queues: hosts.reduce((sum, { queues }) => sum + queues.count, 0),
+    },
+    ...(call.hasRole('monitor') && {
+      node,
+      listeners: listenersOf(call),
+      message_stats: totalStats(call),
+    }),
+  }
+  return one(call, (await otherParts<Table>(call)).reduce(sumOf, own))
+}
+
+function totalStats({ broker: { hosts, queues } }: Call): Table {
+  const [{ traffic }, { totals }] = [hosts, queues]
+  return {
+    ...messageStats(totals, hosts.rates.total()),
+    deliver: traffic.manualOf(totals).pushed,
+    deliver_no_ack: traffic.pushedWithoutAck,
+    get: traffic.got,
+    get_no_ack: traffic.gotWithoutAck,
+    get_empty: traffic.gotNothing,
+    redeliver: totals.redelivered,
+    confirm: traffic.confirmed,
+    drop_unroutable: traffic.dropped,
+    return_unroutable: traffic.returned,
+  }
+}
+
+/** Adds the numbers of another group. All other fields describe this one. */
+function sumOf(own: Table, other: Table): Table {
+  const fields = Object.entries(own).map(([name, value]) => {
+    const added = other[name]
+    if (typeof value === 'number' && typeof added === 'number') return [name, value + added]
+    return [name, isTable(value) && isTable(added) ? sumOf(value, added) : value]
+  })
+  return Object.fromEntries(fields)
+}
+
+function nodeRow({ broker, node, parts }: Call): Table {
+  return {
+    name: node,
+    type: 'disc',
+    running: true,
+    being_drained: false,
+    partitions: [],
+    ...nodeFiguresOf(broker, parts.server.usage),
+    mem_alarm: false,
+    disk_free_alarm: broker.queues.refusal !== undefined,
+  }
+}

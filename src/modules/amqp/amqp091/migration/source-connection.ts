@@ -1,0 +1,188 @@
+import { NEW_BUFFERS } from '../../../../base/buffers.ts'
+import { MqError, messageOf } from '../../../../base/errors.ts'
+import type { Clock, Connection } from '../../../../base/host.ts'
+import { waitUntil } from '../../../../base/wait-until.ts'
+import {
+  BODY_FRAME,
+  FRAME_BYTES_MAX,
+  FrameReader,
+  HEADER_FRAME,
+  METHOD_FRAME,
+  PROTOCOL_HEADER,
+  readBodySize,
+} from '../codec/frames.ts'
+import { type Fields, type Method, type MethodName, methodFrame, readMethod } from '../codec/methods.ts'
+import { entryStart } from './message-batch.ts'
+import { shelteredFrames, shelteredStart } from './sheltered-message.ts'
+
+const REPLY_MS_MAX = 60_000
+
+/** Reading pauses while more than this waits for the target. */
+const HELD_BYTES_MAX = 16 * 1024 * 1024
+
+export interface SourceLogin {
+  readonly user: string
+  readonly password: string
+  readonly vhost: string
+}
+
+/** A message that is not acknowledged yet. */
+interface Held {
+  readonly tag: number
+  /** In the format of message-batch.ts. */
+  readonly entry: Buffer
+}
+
+/** An AMQP client with one channel and one consumer. Any error ends it. */
+export class SourceConnection {
+  /** In the order of their delivery. */
+  readonly held: Held[] = []
+  /** Set while the consumer reads messages that `publish` has sent. */
+  readsShelter = false
+  readonly #connection: Connection
+  readonly #clock: Clock
+  readonly #frames = new FrameReader(NEW_BUFFERS)
+  #heldBytes = 0
+  #consumerTag = ''
+  #partial:
+    | { readonly method: Method<'basic.deliver'>; readonly parts: Buffer[]; missingBytes: number }
+    | undefined
+  #awaited: MethodName | undefined
+  #reply: Method | undefined
+  #failure: string | undefined
+
+  constructor(connection: Connection, clock: Clock) {
+    this.#connection = connection
+    this.#clock = clock
+    connection.start({
+      data: (chunk) => this.#data(chunk),
+      drained: () => undefined,
+      closed: (error) => {
+        this.#failure ??= `the connection was closed${error ? `: ${error.message}` : ''}`
+      },
+    })
+  }
+
+  async open({ password, user, vhost }: SourceLogin): Promise<void> {
+    const capabilities = { authentication_failure_close: true, consumer_cancel_notify: true }
+    const clientProperties = { product: 'TernMQ', connection_name: 'ternmq import', capabilities }
+    this.#connection.write(PROTOCOL_HEADER)
+    await this.#expect('connection.start')
+    const response = Buffer.from(`\0${user}\0${password}`)
+    const tune = await this.call(
+      'connection.start-ok',
+      { clientProperties, mechanism: 'PLAIN', response, locale: 'en_US' },
+      'connection.tune',
+    )
+    this.#frames.bytesMax = tune.frameMax || FRAME_BYTES_MAX
+    this.#send('connection.tune-ok', { channelMax: 1, frameMax: this.#frames.bytesMax })
+    await this.call('connection.open', { virtualHost: vhost }, 'connection.open-ok')
+    await this.call('channel.open', {}, 'channel.open-ok')
+  }
+
+  call<Name extends MethodName, Reply extends MethodName>(
+    name: Name,
+    values: Partial<Fields<Name>>,
+    reply: Reply,
+  ): Promise<Method<Reply>> {
+    this.#send(name, values)
+    return this.#expect(reply)
+  }
+
+  async consume(queue: string): Promise<void> {
+    this.#consumerTag = (await this.call('basic.consume', { queue }, 'basic.consume-ok')).consumerTag
+  }
+
+  async cancel(): Promise<void> {
+    await this.call('basic.cancel', { consumerTag: this.#consumerTag }, 'basic.cancel-ok')
+  }
+
+  /** Precedes `publish`. Sends a message to no queue, which fails without the permission or during an alarm. */
+  async checkPublishing(): Promise<void> {
+    await this.call('confirm.select', {}, 'confirm.select-ok')
+    await this.publish('', entryStart({ exchange: '', routingKey: '' }, Buffer.alloc(0), 0))
+  }
+
+  /** Resolves when the message is durable. */
+  async publish(queue: string, entry: Buffer): Promise<void> {
+    this.#send('basic.publish', { routingKey: queue, mandatory: queue !== '' })
+    for (const frame of shelteredFrames(entry, this.#frames.bytesMax)) this.#connection.write(frame)
+    await this.#expect('basic.ack')
+  }
+
+  /** Acknowledges the first messages of `held`. */
+  acknowledge(count: number): void {
+    const done = this.held.splice(0, count)
+    const last = done.at(-1)
+    if (last) this.#send('basic.ack', { deliveryTag: last.tag, multiple: true })
+    for (const { entry } of done) this.#heldBytes -= entry.length
+    if (this.#heldBytes <= HELD_BYTES_MAX) this.#connection.resume()
+  }
+
+  /** @throws MqError if the connection has failed. The source delivers the held messages again then */
+  async until(isDone: () => boolean, withinMs: number): Promise<void> {
+    await waitUntil(this.#clock, () => this.#failure !== undefined || isDone(), withinMs)
+    if (this.#failure !== undefined) throw new MqError('connectionLost', `at the source: ${this.#failure}`)
+  }
+
+  /** The source handles all acknowledgements before it confirms this, and requeues the other messages. */
+  async close(): Promise<void> {
+    this.#awaited = 'connection.close-ok'
+    if (this.#failure === undefined) this.#send('connection.close', { replyCode: 200 })
+    this.#connection.resume()
+    await waitUntil(this.#clock, () => this.#failure !== undefined || !this.#awaited, REPLY_MS_MAX)
+    this.#connection.destroy()
+  }
+
+  async #expect<Reply extends MethodName>(name: Reply): Promise<Method<Reply>> {
+    this.#awaited = name
+    this.#connection.resume()
+    await this.until(() => !this.#awaited, REPLY_MS_MAX)
+    if (this.#awaited)
+      throw new MqError('timeout', `the source has not sent ${name} within ${REPLY_MS_MAX} ms`)
+    return this.#reply as Method<Reply>
+  }
+
+  #send<Name extends MethodName>(name: Name, values: Partial<Fields<Name>>): void {
+    this.#connection.write(methodFrame(name.startsWith('connection.') ? 0 : 1, name, values))
+  }
+
+  #data(chunk: Buffer): void {
+    try {
+      this.#frames.push(chunk)
+      while (this.#frames.next())
+        if (this.#frames.type === METHOD_FRAME) this.#method(readMethod(this.#frames.payload))
+        else this.#content(this.#frames)
+    } catch (error) {
+      this.#failure ??= `this is not AMQP 0-9-1: ${messageOf(error)}`
+      this.#connection.destroy()
+    }
+    if (this.#heldBytes > HELD_BYTES_MAX && !this.#awaited) this.#connection.pause()
+  }
+
+  #method(method: Method): void {
+    if (method.name === 'basic.deliver' && this.#awaited !== 'connection.close-ok')
+      this.#partial = { method, parts: [], missingBytes: 0 }
+    else if (method.name === 'channel.close' || method.name === 'connection.close')
+      this.#failure ??= method.replyText
+    else if (method.name === 'basic.cancel') this.#failure ??= 'the queue was deleted, or its node has failed'
+    else if (method.name === 'basic.nack' || method.name === 'basic.return')
+      this.#failure ??= 'a message could not be set aside. Do not repeat the command before you know why'
+    else if (method.name === this.#awaited) [this.#reply, this.#awaited] = [method, undefined]
+  }
+
+  #content({ payload, type }: FrameReader): void {
+    const partial = this.#partial
+    if (!partial || (type !== HEADER_FRAME && type !== BODY_FRAME)) return
+    partial.missingBytes += type === HEADER_FRAME ? readBodySize(payload) : payload.at - payload.end
+    const bytes = payload.buffer.subarray(payload.at, payload.end)
+    if (type === BODY_FRAME) partial.parts.push(Buffer.from(bytes))
+    else if (this.readsShelter) partial.parts.push(shelteredStart(payload))
+    else partial.parts.push(entryStart(partial.method, bytes, partial.missingBytes))
+    if (partial.missingBytes > 0) return
+    const entry = Buffer.concat(partial.parts)
+    this.held.push({ tag: partial.method.deliveryTag, entry })
+    this.#heldBytes += entry.length
+    this.#partial = undefined
+  }
+}

@@ -1,0 +1,146 @@
+// AMQP's values as those of JMS. An unsigned integer gets the next wider type, and a descriptor is dropped.
+import { Sized, type Typed, type TypedMap } from '../../model/jms-message/typed.ts'
+import { type Reader, undecodable } from './reader.ts'
+import { narrow, T } from './type-codes.ts'
+import type { Writer } from './writer.ts'
+
+const DEPTH_MAX = 32
+
+/** Skips a value. If this does not throw, neither does `readValue`. @returns the number of values in it */
+export function checkValue(reader: Reader, code = reader.plainCode(), depth = 0): number {
+  if (code < T.list8) {
+    reader.pass(code)
+    return 1
+  }
+  const items = itemsOf(reader, code, depth)
+  const shared = code >= T.array8 ? items.plainCode() : undefined
+  let count = 1
+  for (let left = items.count; left > 0; left--) {
+    if (shared === undefined && !items.hasMore) throw undecodable('a value has fewer items than its count')
+    count += checkValue(items, shared, depth + 1)
+  }
+  if (items.hasMore) throw undecodable('a value has more items than its count')
+  return count
+}
+
+/** Binaries are views. */
+export function readValue(reader: Reader, code = reader.plainCode(), depth = 0): Typed {
+  if (code < T.list8) return readScalar(reader, code)
+  const items = itemsOf(reader, code, depth)
+  if (narrow(code) === T.map8) return readEntries(items, depth)
+  const shared = code >= T.array8 ? items.plainCode() : undefined
+  const values = Array.from({ length: items.count }, () => readValue(items, shared, depth + 1))
+  if (items.hasMore) throw undecodable('a value has more items than its count')
+  return values
+}
+
+export function readEntries(items: Reader, depth = 0): TypedMap {
+  const entries = new Map<string, Typed>()
+  while (items.hasMore) {
+    const key = readValue(items, undefined, depth + 1)
+    entries.set(String(key instanceof Sized ? key.value : key), readValue(items, undefined, depth + 1))
+  }
+  return entries
+}
+
+/** Reads a field with one symbol or several. */
+export function readSymbols(reader: Reader): string[] {
+  const value = readValue(reader)
+  return (Array.isArray(value) ? value : [value]).filter((each) => typeof each === 'string')
+}
+
+export function writeValue(writer: Writer, value: Typed): Writer {
+  if (value === null) return writer.null()
+  if (typeof value === 'string') return writer.text(value)
+  if (typeof value === 'boolean') return writer.flag(value)
+  if (typeof value === 'bigint') return writer.int64(T.long, value)
+  if (typeof value === 'number') {
+    const at = writer.put(T.double, 8)
+    writer.buffer.writeDoubleBE(value, at)
+    return writer
+  }
+  if (value instanceof Sized) return writeSized(writer, value)
+  if (Buffer.isBuffer(value)) return writer.binary(value)
+  if ('size' in value) return writeEntries(writer.map(), value).end()
+  writer.list()
+  for (const item of value) writeValue(writer, item)
+  return writer.end()
+}
+
+export function writeEntries(writer: Writer, entries: TypedMap): Writer {
+  for (const [key, value] of entries) writeValue(writer.text(key), value)
+  return writer
+}
+
+function writeSized(writer: Writer, { type, value }: Sized): Writer {
+  if (type === 'byte') return writer.int8(T.byte, value)
+  if (type === 'short') return writer.int16(T.short, value)
+  if (type !== 'float') return writer.int32(T[type], value)
+  const at = writer.put(T.float, 4)
+  writer.buffer.writeFloatBE(value, at)
+  return writer
+}
+
+function itemsOf(reader: Reader, code: number, depth: number): Reader {
+  if (depth >= DEPTH_MAX) throw undecodable(`values are nested more than ${DEPTH_MAX} deep`)
+  const items = reader.contentOf(code)
+  if (narrow(code) === T.map8 && items.count % 2 === 1) throw undecodable('a key has no value')
+  return items
+}
+
+function readScalar(reader: Reader, code: number): Typed {
+  const { buffer } = reader
+  switch (narrow(code)) {
+    case T.string8:
+    case T.symbol8:
+      return buffer.toString('utf8', reader.pass(code), reader.at)
+    case T.null:
+      return null
+    case T.true:
+    case T.false:
+      return code === T.true
+    case T.boolean:
+      return buffer[reader.pass(code)] !== 0
+    case T.list0:
+      return []
+    case T.byte:
+      return new Sized('byte', reader.integerOf(code))
+    case T.ubyte:
+    case T.short:
+      return new Sized('short', reader.integerOf(code))
+    case T.ushort:
+    case T.smallInt:
+    case T.int:
+      return new Sized('int', reader.integerOf(code))
+    case T.uint0:
+    case T.smallUint:
+    case T.uint:
+    case T.ulong0:
+    case T.smallUlong:
+    case T.smallLong:
+      return BigInt(reader.integerOf(code))
+    case T.long:
+    case T.ulong:
+    case T.timestamp:
+      return buffer.readBigInt64BE(reader.pass(code))
+    case T.float:
+      return new Sized('float', buffer.readFloatBE(reader.pass(code)))
+    case T.double:
+      return buffer.readDoubleBE(reader.pass(code))
+    case T.char:
+      return characterOf(buffer.readUInt32BE(reader.pass(code)))
+    case T.uuid:
+      return buffer
+        .toString('hex', reader.pass(code), reader.at)
+        .replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+    default:
+      return buffer.subarray(reader.pass(code), reader.at)
+  }
+}
+
+/** Java's `char` has 16 bits. */
+function characterOf(point: number): Typed {
+  return point <= 0xffff
+    ? new Sized('char', point)
+    : String.fromCodePoint(point <= 0x10_ffff ? point : 0xfffd)
+}

@@ -1,0 +1,98 @@
+import type { HostLogin, Proof } from '../../../../access/host-login.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
+import { D } from '../codec/descriptors.ts'
+import type { FrameReader } from '../codec/frames.ts'
+import { AMQP_HEADER, SASL_HEADER } from '../codec/protocol-headers.ts'
+import { NO_BYTES } from '../codec/reader.ts'
+import { T } from '../codec/type-codes.ts'
+import { Violation } from '../links/conditions.ts'
+import type { Wire } from '../links/wire.ts'
+import { type Opening, readOpen } from './opening.ts'
+
+const SASL_CODES = { ok: 0, auth: 1, temporary: 4 } as const
+
+interface HandshakeOwner {
+  readonly wire: Wire
+  /** The user in the client's certificate. */
+  certified(): string | undefined
+  logIn(proof: Proof | undefined): Promise<HostLogin>
+  open(login: HostLogin, opening: Opening, handshake: Handshake): Promise<void>
+}
+
+/** The steps up to the client's `open`. A client without SASL is anonymous. */
+export class Handshake {
+  mechanism = 'ANONYMOUS'
+  expected: 'header' | 'saslInit' | 'saslResponse' | 'open' = 'header'
+  /** The client's frames, in case that another group serves it. */
+  readonly frames: Buffer[] = []
+  readonly #owner: HandshakeOwner
+  #login: HostLogin | undefined
+
+  constructor(owner: HandshakeOwner) {
+    this.#owner = owner
+  }
+
+  /** @returns work that the next frame must wait for */
+  handle({ body, bytes, isHeader }: FrameReader): Promise<void> | undefined {
+    const { expected } = this
+    this.frames.push(Buffer.from(bytes))
+    if (expected === 'header') return void this.#greet(bytes)
+    if (isHeader || body.descriptor() !== D[expected])
+      throw new Violation('illegal-state', `expected the frame ${expected}`)
+    const fields = body.list()
+    if (expected === 'open') return this.#open(readOpen(fields))
+    if (expected === 'saslInit') this.mechanism = fields.text() ?? ''
+    const response = fields.binary()
+    if (response || expected === 'saslResponse' || this.mechanism !== 'PLAIN')
+      return this.#authenticate(this.#proofOf(response ?? NO_BYTES))
+    this.expected = 'saslResponse'
+    this.#owner.wire.frame(0, D.saslChallenge).binary(NO_BYTES)
+    return void this.#owner.wire.send()
+  }
+
+  /** For the steps before `open`. */
+  refuse({ reason }: Refusal): void {
+    if (this.expected === 'header') this.#owner.wire.append(AMQP_HEADER)
+    else this.#sendOutcome(reason === 'security' || reason === 'invalid' ? 'auth' : 'temporary')
+  }
+
+  #greet(header: Buffer): void {
+    const { certified, wire } = this.#owner
+    const isSasl = !this.#login && header.equals(SASL_HEADER)
+    if (!isSasl && !header.equals(AMQP_HEADER))
+      throw new Refusal('invalid', 'expected the protocol header of AMQP 1.0')
+    wire.append(header)
+    this.expected = isSasl ? 'saslInit' : 'open'
+    if (!isSasl) return
+    wire.frame(0, D.saslMechanisms).symbols(['PLAIN', ...(certified() ? ['EXTERNAL'] : []), 'ANONYMOUS'])
+    wire.send()
+  }
+
+  #proofOf(response: Buffer): Proof | undefined {
+    const { mechanism } = this
+    const certified = this.#owner.certified()
+    if (mechanism === 'ANONYMOUS') return undefined
+    if (mechanism === 'EXTERNAL' && certified) return { user: certified, isCertified: true }
+    if (mechanism !== 'PLAIN')
+      throw new Refusal('security', 'the client has chosen a SASL mechanism that was not offered')
+    const [, user, password] = response.toString().split('\0')
+    if (user === undefined || password === undefined)
+      throw new Refusal('security', 'the response of PLAIN lacks the user or the password')
+    return { user, password }
+  }
+
+  async #authenticate(proof: Proof | undefined): Promise<void> {
+    this.#login = await this.#owner.logIn(proof)
+    this.expected = 'header'
+    this.#sendOutcome('ok')
+  }
+
+  async #open(opening: Opening): Promise<void> {
+    await this.#owner.open(this.#login ?? (await this.#owner.logIn(undefined)), opening, this)
+  }
+
+  #sendOutcome(code: keyof typeof SASL_CODES): void {
+    this.#owner.wire.frame(0, D.saslOutcome).int8(T.ubyte, SASL_CODES[code])
+    this.#owner.wire.send()
+  }
+}

@@ -1,0 +1,179 @@
+// The fields of `attach` (§2.7.3), with its source and target (§3.5).
+import { Sized } from '../../model/jms-message/typed.ts'
+import type { Verdict } from '../../jms/model/requests.ts'
+import { D } from '../codec/descriptors.ts'
+import { NO_BYTES, NO_ITEMS, Reader } from '../codec/reader.ts'
+import { T } from '../codec/type-codes.ts'
+import { readEntries, readSymbols } from '../codec/values.ts'
+import type { Writer } from '../codec/writer.ts'
+import { KIND_CAPABILITIES } from '../message/addresses.ts'
+import { readState } from './delivery-state.ts'
+
+export const DELAYED_DELIVERY = 'DELAYED_DELIVERY'
+export const SHARED_SUBSCRIPTIONS = 'SHARED-SUBS'
+/** RabbitMQ's clients ask for direct reply-to with it. */
+export const VOLATILE_QUEUE = 'rabbitmq:volatile-queue'
+
+const CAPABILITIES = [...KIND_CAPABILITIES, 'shared', 'global', VOLATILE_QUEUE]
+const LINK_CAPABILITIES = [DELAYED_DELIVERY, SHARED_SUBSCRIPTIONS]
+const PRIORITY = 'rabbitmq:priority'
+const LIFETIME = 'lifetime-policy'
+
+/** Without them, a consumer would take the messages of others. */
+const REFUSED_FILTERS: readonly number[] = [
+  ...[D.sqlFilter, D.propertiesFilter, D.applicationPropertiesFilter, D.xqueryFilter],
+  ...[D.legacyAmqpDirectBinding, D.legacyAmqpTopicBinding, D.legacyAmqpHeadersBinding],
+]
+
+/** Gets what has no effect. */
+export type Note = (request: string) => void
+
+/** A value of `snd-settle-mode`. */
+export const SETTLED = 1
+const MIXED = 2
+
+export interface Terminus {
+  readonly address: string | undefined
+  /** 0: none. */
+  readonly durability: number
+  readonly expiryPolicy: string | undefined
+  readonly isDynamic: boolean
+  /** Only those that the broker knows. */
+  readonly capabilities: readonly string[]
+  // only of a source
+  readonly distribution?: string | undefined
+  readonly filters?: Filters
+  readonly defaultVerdict?: Verdict | undefined
+  /** The default outcome and the possible ones, encoded. */
+  readonly outcomes?: readonly Buffer[]
+}
+
+/** A client chooses the keys. A reply has only the filters that apply. */
+interface Filters {
+  selector?: { readonly key: string; readonly text: string } | undefined
+  noLocalKey?: string | undefined
+  refusedKey?: string
+}
+
+export interface Attach {
+  readonly name: string
+  readonly handle: number
+  /** Whether the client receives. */
+  readonly isReceiver: boolean
+  readonly senderMode: number
+  readonly receiverMode: number
+  /** The client's end, encoded. */
+  readonly remote: Buffer
+  /** The broker's end. */
+  readonly terminus: Terminus | undefined
+  readonly isCoordinator: boolean
+  readonly deliveryCount: number
+  /** 0: any size. */
+  readonly messageBytesMax: number
+  readonly isGlobal: boolean
+  /** The link capabilities that the client desires and gets. */
+  readonly offered: readonly string[]
+  readonly priority: number
+  readonly bytes: number
+}
+
+export function readAttach(fields: Reader, note: Note): Attach {
+  const bytes = fields.end - fields.at
+  const [name = '', handle, isReceiver] = [fields.text(), fields.integer(), fields.flag()]
+  const [senderMode, receiverMode] = [fields.integer(MIXED), fields.integer(0)]
+  const [source, target] = [fields.encoded(), fields.encoded()]
+  const own = new Reader(isReceiver ? source : target)
+  const kind = own.descriptor()
+  const terminus =
+    kind === (isReceiver ? D.source : D.target) ? readTerminus(own.list(), isReceiver, note) : undefined
+  if (fields.map().hasMore) note('attach with unsettled deliveries')
+  if (!isReceiver && receiverMode !== 0) note('rcv-settle-mode second at a sender')
+  const [deliveryCount, messageBytesMax] = [fields.skip().integer(0), fields.integer(0)]
+  const desired = known(readSymbols(fields.skip()), [...LINK_CAPABILITIES, ...CAPABILITIES], note)
+  const properties = readEntries(fields.map())
+  for (const key of properties.keys()) if (key !== PRIORITY && key !== 'paired') note(`link property ${key}`)
+  const priority = properties.get(PRIORITY)
+  return {
+    ...{
+      bytes,
+      name,
+      handle,
+      isReceiver,
+      senderMode,
+      receiverMode,
+      terminus,
+      deliveryCount,
+      messageBytesMax,
+    },
+    remote: Buffer.from(isReceiver ? target : source),
+    isCoordinator: kind === D.coordinator,
+    isGlobal: (terminus?.capabilities ?? desired).includes('global'),
+    offered: desired.filter((each) => LINK_CAPABILITIES.includes(each)),
+    priority: Number(priority instanceof Sized ? priority.value : priority) || 0,
+  }
+}
+
+/** Returns the supported capabilities among the given ones. */
+export function known(given: readonly string[], supported: readonly string[], note: Note): string[] {
+  for (const each of given) if (!supported.includes(each)) note(`capability ${each}`)
+  return supported.filter((each) => given.includes(each))
+}
+
+export function writeTerminus(writer: Writer, terminus: Terminus | undefined, isSource: boolean): Writer {
+  if (!terminus) return writer.null()
+  writer
+    .list(isSource ? D.source : D.target)
+    .text(terminus.address)
+    .uint(terminus.durability)
+  writer.symbol(terminus.expiryPolicy).uint(0).flag(terminus.isDynamic)
+  if (terminus.isDynamic) writer.map().symbol(LIFETIME).list(D.deleteOnClose).end().end()
+  else writer.null()
+  if (isSource) {
+    writeFilters(writer.symbol(terminus.distribution), terminus.filters ?? {})
+    for (const each of terminus.outcomes ?? [NO_BYTES, NO_BYTES]) writer.encoded(each)
+  }
+  return writer.symbols(terminus.capabilities).end()
+}
+
+function readTerminus(fields: Reader, isSource: boolean, note: Note): Terminus {
+  const [address, durability, expiryPolicy] = [fields.text(), fields.integer(0), fields.text()]
+  if (fields.integer(0) > 0) note('timeout of a terminus')
+  const isDynamic = fields.flag()
+  for (const entries = fields.map(); entries.hasMore; ) {
+    const [key, value] = [entries.text(), new Reader(entries.encoded())]
+    if (key !== LIFETIME || descriptorIn(value) !== D.deleteOnClose) note(`dynamic node property ${key}`)
+  }
+  const source = isSource ? fields : NO_ITEMS
+  const [distribution, filters] = [source.text(), readFilters(source.map(), note)]
+  const outcomes = [Buffer.from(source.encoded()), Buffer.from(source.encoded())]
+  return {
+    ...{ address, durability, expiryPolicy, isDynamic, distribution, filters, outcomes },
+    defaultVerdict: readState(new Reader(outcomes[0])).verdict,
+    capabilities: known(readSymbols(fields), CAPABILITIES, note),
+  }
+}
+
+function readFilters(entries: Reader, note: Note): Filters {
+  const filters: Filters = {}
+  while (entries.hasMore) {
+    const [key = '', value] = [entries.text(), new Reader(entries.encoded())]
+    const kind = descriptorIn(value)
+    if (kind === D.selectorFilter) filters.selector = { key, text: value.text() ?? '' }
+    else if (kind === D.noLocalFilter) filters.noLocalKey = key
+    else if (REFUSED_FILTERS.includes(kind)) filters.refusedKey = key
+    else note(`filter ${key}`)
+  }
+  return filters
+}
+
+function descriptorIn(value: Reader): number {
+  return value.peek() === T.described ? value.descriptor() : 0
+}
+
+function writeFilters(writer: Writer, { noLocalKey, selector }: Filters): Writer {
+  if (!selector && noLocalKey === undefined) return writer.null()
+  writer.map()
+  if (selector) writer.symbol(selector.key).descriptor(D.selectorFilter).text(selector.text)
+  if (noLocalKey !== undefined) writer.symbol(noLocalKey).list(D.noLocalFilter).end()
+  return writer.end()
+}

@@ -1,0 +1,87 @@
+import { QUEUE_RULES } from '../../../../base/release.ts'
+import { HostError, titleOf } from '../../model/types/host-error.ts'
+import type { Address } from '../../model/jms-message/address.ts'
+import { exchangeOf, keyOf } from '../../model/jms-message/destination.ts'
+import { lacksQueue } from '../../jms/client/sender.ts'
+import type { Transaction } from '../../jms/client/transaction.ts'
+import { Refusal, UNROUTED } from '../../jms/model/refusal.ts'
+import type { Reader } from '../codec/reader.ts'
+import type { Writer } from '../codec/writer.ts'
+import { IncomingMessage } from '../message/incoming-message.ts'
+import { writeTerminus } from './attach.ts'
+import { Violation } from './conditions.ts'
+import { IncomingLink } from './incoming-link.ts'
+import type { Receipt } from './receipts.ts'
+
+/** Takes messages for one destination or, without an address, for any. */
+export class ProducerLink extends IncomingLink {
+  #incoming = new IncomingMessage(undefined, this)
+  /** Set if its address has RabbitMQ's form. */
+  #rabbitAddress: Address | undefined
+
+  note(request: string): void {
+    this.channel.container.note(request)
+  }
+
+  admitBytelessItems(): void {
+    this.client.parts.broker.store.features.use(QUEUE_RULES)
+  }
+
+  signs(userId: string, isRabbitAddress: boolean): boolean {
+    if (!this.checksUserId(isRabbitAddress)) {
+      this.note('check of user-id on a broker without users')
+      return false
+    }
+    try {
+      this.client.permit.toSignAs(userId)
+    } catch (error) {
+      throw error instanceof HostError ? new Refusal('security', error.message) : error
+    }
+    return true
+  }
+
+  protected prepare(): undefined {
+    if (!this.terminus) throw new Violation('invalid-field', 'a sending link needs a target')
+    const destination = this.resolve(this.terminus)
+    if (!destination) return
+    if (destination.isRabbitAddress) this.#rabbitAddress = destination
+    const missing = this.#missing()
+    if (missing) throw new Violation('not-found', `no ${missing}`)
+    this.client.destinations.admitSend(destination)
+    this.#incoming = new IncomingMessage(destination, this)
+  }
+
+  protected writeTarget(writer: Writer): void {
+    writeTerminus(writer, this.terminus, false)
+  }
+
+  protected take(payload: Reader, receipt: Receipt, transaction: Transaction | undefined): void {
+    const { client } = this
+    const missing = this.#missing()
+    if (missing && !transaction) {
+      client.refuse(receipt, UNROUTED)
+      this.ended(new Violation('resource-deleted', `${missing} is deleted`))
+      return
+    }
+    try {
+      client.send(
+        this.#incoming.read(payload, client.parts.broker.host.clock.nowMs()),
+        receipt,
+        transaction,
+        !receipt.isSettled,
+      )
+    } finally {
+      this.#incoming.clear()
+    }
+  }
+
+  /** Names the queue or the exchange of an address in RabbitMQ's form, if it does not exist. */
+  #missing(): string | undefined {
+    const address = this.#rabbitAddress
+    if (!address) return undefined
+    const { host } = this.client
+    if (lacksQueue(this.client, address)) return titleOf('queue', keyOf(address), host.name)
+    const exchange = exchangeOf(address)
+    return host.exchanges.find(exchange) ? undefined : titleOf('exchange', exchange, host.name)
+  }
+}

@@ -1,0 +1,81 @@
+import {
+  isList,
+  isTable,
+  NO_FIELDS,
+  type Table,
+  Timestamp,
+  type Value,
+} from '../../model/types/table.ts'
+import { checkedTable } from '../../model/rules/value-checks.ts'
+import { Sized, type Typed } from '../../model/jms-message/typed.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
+import { D } from '../codec/descriptors.ts'
+import { NO_ITEMS, type Reader } from '../codec/reader.ts'
+import { T } from '../codec/type-codes.ts'
+import { readValue, writeEntries, writeValue } from '../codec/values.ts'
+import type { Writer } from '../codec/writer.ts'
+import { HEAD_BYTES_MAX } from '../message/incoming-message.ts'
+
+export interface GivenRequest {
+  readonly method: string
+  /** A path, with a query. */
+  readonly target: string
+  readonly body: Table
+}
+
+export interface Response {
+  readonly status: number
+  readonly body?: Typed
+  /** Set for a queue. Java's client needs its replicas as an array, which `Typed` lacks. */
+  readonly node?: string
+}
+
+/** @returns also its encoded message id */
+export function readRequest(payload: Reader): GivenRequest & { readonly id: Buffer } {
+  if (payload.end - payload.at > HEAD_BYTES_MAX)
+    throw new Refusal('invalid', `a request has more than ${HEAD_BYTES_MAX} bytes`)
+  let properties = NO_ITEMS
+  let body: Value = null
+  // the Python client sends an empty body before the properties
+  while (payload.hasMore) {
+    const section = payload.descriptor()
+    if (section === D.properties) properties = payload.list()
+    else if (section === D.amqpValue) body = plainOf(readValue(payload))
+    else payload.skip()
+  }
+  const id = Buffer.from(properties.encoded())
+  const [target = '', method = ''] = [properties.skip().text(), properties.text()]
+  return { id, method, target, body: isTable(body) ? checkedTable('a request', body) : NO_FIELDS }
+}
+
+export function writeResponse(writer: Writer, id: Buffer, { body = null, node, status }: Response): Writer {
+  writer.list(D.properties).null(3).text(String(status)).null().encoded(id).end()
+  writer.map(D.applicationProperties).text('http:response').text('1.1').end().descriptor(D.amqpValue)
+  if (node === undefined || !(body instanceof Map)) return writeValue(writer, body)
+  return writeEntries(writer.map(), body)
+    .text('leader')
+    .text(node)
+    .text('replicas')
+    .symbols([node], T.string8)
+    .end()
+}
+
+/** Stored numbers have no width. @param isNarrow whether integers that fit get 32 bits, and not 64 */
+export function typedOf(value: Value, isNarrow = false): Typed {
+  if (value instanceof Timestamp) return BigInt(value.seconds)
+  if (isList(value)) return value.map((each) => typedOf(each, isNarrow))
+  if (isTable(value))
+    return new Map(Object.entries(value).map(([key, each]) => [key, typedOf(each, isNarrow)]))
+  if (typeof value !== 'number' || !Number.isSafeInteger(value)) return value
+  return isNarrow && value === (value | 0) ? new Sized('int', value) : BigInt(value)
+}
+
+function plainOf(value: Typed): Value {
+  if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
+  if (value === null || typeof value !== 'object') return value
+  if (value instanceof Sized) return value.value
+  if (Buffer.isBuffer(value)) return value.toString()
+  return 'size' in value
+    ? Object.fromEntries([...value].map(([key, each]) => [key, plainOf(each)]))
+    : value.map(plainOf)
+}

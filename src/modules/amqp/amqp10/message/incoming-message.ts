@@ -1,0 +1,217 @@
+import { MqError } from '../../../../base/errors.ts'
+import { checkName } from '../../model/rules/value-checks.ts'
+import { NO_KEYS, QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Address } from '../../model/jms-message/address.ts'
+import { DEFAULT_PRIORITY } from '../../model/jms-message/content.ts'
+import { DELAY_PROPERTY, delayOf, schedule } from '../../jms/model/delay.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
+import type { Sending } from '../../jms/model/requests.ts'
+import { D } from '../codec/descriptors.ts'
+import { NO_BYTES, type Reader, undecodable } from '../codec/reader.ts'
+import { isText, T } from '../codec/type-codes.ts'
+import { checkValue, readValue } from '../codec/values.ts'
+import { Writer } from '../codec/writer.ts'
+import { destinationOf } from './addresses.ts'
+import { headWithout } from './amqp10-format.ts'
+import { readUserId } from './ids.ts'
+import {
+  AMQP10_FORMAT,
+  BODY_KIND,
+  DESTINATION_KIND,
+  RABBIT_RULES,
+  REPLY_KIND,
+  Sections,
+  SIGNED,
+} from './sections.ts'
+
+export const HEAD_BYTES_MAX = 128 * 1024
+const ADDRESS_LENGTH_MAX = 2048
+
+const [REPEAT, CRON] = ['x-opt-delivery-repeat', 'x-opt-delivery-cron']
+
+/** About 100 years. Sums of times must remain safe integers. */
+const SPAN_MS_MAX = 3e12
+
+/** Has the head of the last message with a stamp. */
+const STAMPED = new Writer()
+
+interface Owner {
+  /** @returns false if it was not checked. @throws Refusal */
+  signs(userId: string, isRabbitAddress: boolean): boolean
+  /** @throws Refusal */
+  checked(address: Address): Address
+  /** Gets what has no effect. */
+  note(request: string): void
+  /** Is called for a head with an array of more items than bytes, which 0.12.0 cannot read. @throws MqError */
+  admitBytelessItems(): void
+}
+
+/** Checks the messages of a link, so that `amqp10Format` can read them, and finds what the broker needs. */
+export class IncomingMessage implements Sending {
+  readonly message = new QueueMessage()
+  readonly producer = undefined
+  readonly sequence = 0
+  destinations: readonly Address[]
+  isPersistent = false
+  readonly #isRelay: boolean
+  readonly #owner: Owner
+  #to: string | undefined
+  #kindCode = -1
+  #hasHeaderDelay = false
+
+  /** @param target undefined if each message names its destination */
+  constructor(target: Address | undefined, owner: Owner) {
+    this.#owner = owner
+    this.destinations = target ? [target] : []
+    this.#isRelay = !target
+  }
+
+  /** @throws MqError, Refusal */
+  read(payload: Reader, nowMs: number): this {
+    const { at, buffer, end } = payload
+    const { message } = this
+    const sections = new Sections(buffer, at, end)
+    const { bodyAt, header, properties } = sections
+    if (bodyAt - at > HEAD_BYTES_MAX)
+      throw new MqError(
+        'messageIllegal',
+        `the properties of a message have ${bodyAt - at} bytes, but the limit is ${HEAD_BYTES_MAX}`,
+      )
+    while (payload.at < bodyAt) checkValue(payload)
+    checkBody(payload)
+    if (payload.bytelessCount > 0) this.#owner.admitBytelessItems()
+    message.format = AMQP10_FORMAT
+    message.setHead(buffer, at, bodyAt)
+    message.setBody(buffer, bodyAt, end)
+    this.isPersistent = header.flag()
+    message.lacksPriority = header.peek() === T.null
+    message.priority = Math.min(Math.max(header.integer(0), 0), 255)
+    const kindCode = this.#readAnnotations(sections, nowMs)
+    if (sections.deliveryAnnotations.hasMore) this.#owner.note('delivery annotations')
+    const userId = readUserId(properties.skip())
+    if (this.#isRelay) this.#address(properties.text(this.#to), kindCode)
+    else properties.passText()
+    const isRabbitAddress = this.#applyRules(sections, userId)
+    const ttlMs = header.integer(0)
+    const expiresMs = readExpiry(properties)
+    // the time to live does not depend on the clock of the client
+    if (ttlMs > 0) message.ttlMs = spanOf(ttlMs)
+    else message.ttlMs = expiresMs > 0 && !isRabbitAddress ? spanOf(expiresMs - nowMs) : -1
+    const delayMs = sections.application.hasMore ? delayOf(sections) : undefined
+    if (delayMs === undefined) return this
+    message.setHead(headWithout(message, new Set([DELAY_PROPERTY])).end().bytes)
+    if (message.delayMs === 0) schedule(message, delayMs)
+    return this
+  }
+
+  /** Forgets the buffer. */
+  clear(): void {
+    this.message.setHead(NO_BYTES)
+    this.message.setBody(NO_BYTES)
+  }
+
+  /** Sets the delay and the further routing keys. @returns the kind of the destination */
+  #readAnnotations(sections: Sections, nowMs: number): number {
+    const { annotations } = sections
+    let delayMs = 0
+    let kindCode = -1
+    this.message.moreKeys = NO_KEYS
+    this.#hasHeaderDelay = false
+    while (annotations.hasMore) {
+      const at = annotations.pass(annotations.plainCode())
+      if (annotations.hasPassed(at, DESTINATION_KIND)) kindCode = annotations.integer()
+      else if (annotations.hasPassed(at, BODY_KIND) || annotations.hasPassed(at, REPLY_KIND))
+        annotations.integer()
+      else if (annotations.hasPassed(at, 'x-opt-delivery-time')) delayMs = annotations.integer() - nowMs
+      else if (annotations.hasPassed(at, 'x-opt-delivery-delay')) delayMs = annotations.integer()
+      else this.#readRare(annotations, at)
+    }
+    this.message.delayMs = spanOf(delayMs)
+    return kindCode
+  }
+
+  /** @param at where the key begins that the reader has passed */
+  #readRare(annotations: Reader, at: number): void {
+    if (annotations.hasPassed(at, 'x-delay')) this.#hasHeaderDelay = true
+    if (annotations.hasPassed(at, 'x-cc')) this.message.moreKeys = readKeys(annotations)
+    else if (!annotations.hasPassed(at, REPEAT) && !annotations.hasPassed(at, CRON)) annotations.skip()
+    else if (isText(annotations.peek()) ? annotations.text() : annotations.integer(0))
+      throw new Refusal(
+        'unsupported',
+        `${REPEAT} and ${CRON} are not supported; send each message with a delay`,
+      )
+  }
+
+  /** Stamps the message with what later conversions need to know. @returns whether RabbitMQ's rules apply */
+  #applyRules(sections: Sections, userId: string | undefined): boolean {
+    const { message } = this
+    const isRabbitAddress = this.destinations[0]?.isRabbitAddress === true
+    if (!isRabbitAddress) this.#applyJmsLimits()
+    const isSigned = userId !== undefined && this.#owner.signs(userId, isRabbitAddress)
+    const stamp = (isRabbitAddress ? RABBIT_RULES : 0) | (isSigned ? SIGNED : 0)
+    if (stamp !== 0)
+      message.setHead(sections.writeStamped(STAMPED.reset(), message, stamp).buffer, 0, STAMPED.at)
+    return isRabbitAddress
+  }
+
+  #applyJmsLimits(): void {
+    const { message } = this
+    if (this.#hasHeaderDelay) this.#owner.note('annotation x-delay')
+    if (message.moreKeys.length > 0) this.#owner.note("annotation x-cc without an address in RabbitMQ's form")
+    message.moreKeys = NO_KEYS
+    message.priority = message.lacksPriority ? DEFAULT_PRIORITY : Math.min(message.priority, 9)
+    message.lacksPriority = false
+  }
+
+  #address(to: string | undefined, kindCode: number): void {
+    if (to === undefined)
+      throw new MqError('messageIllegal', "a message on a link without an address needs the property 'to'")
+    if (to === this.#to && kindCode === this.#kindCode) return
+    checkAddress(to)
+    this.destinations = [this.#owner.checked(destinationOf(to, kindCode))]
+    this.#to = to
+    this.#kindCode = kindCode
+  }
+}
+
+function readKeys(annotations: Reader): string[] {
+  const keys = readValue(annotations)
+  if (!Array.isArray(keys) || !keys.every((key) => typeof key === 'string'))
+    throw new Refusal('invalid', 'the annotation x-cc must be a list of strings')
+  for (const key of keys) checkName('a key of x-cc', key)
+  return keys
+}
+
+/** Checks the properties after `to`. */
+function readExpiry(properties: Reader): number {
+  properties.passText() // subject
+  properties.passText() // reply-to
+  properties.skip().passText() // content-type
+  properties.passText() // content-encoding
+  const expiresMs = properties.integer(0)
+  properties.integer() // creation-time
+  properties.passText() // group-id
+  properties.integer() // group-sequence
+  return expiresMs
+}
+
+function checkBody(payload: Reader): void {
+  for (; payload.hasMore; payload.skip()) {
+    const section = payload.descriptor()
+    if (section < D.data || section > D.footer)
+      throw undecodable('a section of a message is unknown or out of order')
+  }
+}
+
+/** A link keeps its last address. */
+function checkAddress({ length }: string): void {
+  if (length > ADDRESS_LENGTH_MAX)
+    throw new MqError(
+      'messageIllegal',
+      `an address has ${length} characters, but the limit is ${ADDRESS_LENGTH_MAX}`,
+    )
+}
+
+function spanOf(ms: number): number {
+  return ms > 0 ? Math.min(Math.ceil(ms), SPAN_MS_MAX) : 0
+}

@@ -1,0 +1,266 @@
+import { HostDenial, subjectOf } from '../../model/access/host-permit.ts'
+import { forEachInSteps } from '../../../../base/steps.ts'
+import { isDirectReplyKey } from '../../model/direct-replies.ts'
+import type { Binding, QueueDefinition } from '../../model/types/definitions.ts'
+import { JMS_ARGUMENT, OWN_QUEUE } from '../../model/types/jms-format.ts'
+import { NO_FIELDS, type Table } from '../../model/types/table.ts'
+import { completed } from '../../model/rules/queue-arguments.ts'
+import { isSettingOf } from '../../model/rules/settings.ts'
+import { checkName } from '../../model/rules/value-checks.ts'
+import type { Queue, QueueShape } from '../../../../broker/queues/model/queue.ts'
+import {
+  bindingPlaceOf,
+  type Destination,
+  destinationAt,
+  exchangeOf,
+  hasWildcard,
+  isTemporary,
+  keyOf,
+  type Place,
+  virtualTopicOf,
+} from '../../model/jms-message/destination.ts'
+import { isScheduler } from '../model/delay.ts'
+import type { Session } from '../model/parts.ts'
+import { Refusal } from '../model/refusal.ts'
+import type { QueueTerms } from '../model/requests.ts'
+
+/** A transient queue survives a leader change without its consumers. */
+const ORPHAN_MS_MAX = 60_000
+
+/** Begins the names that the broker gives to temporary destinations. ActiveMQ's client has a host name there. */
+const OWN_PREFIX = 'ID:ternmq~'
+
+/** Finds and creates the queues of a client, with its permissions. Temporary destinations need none. */
+export class Destinations {
+  readonly #session: Session
+  /** The name of the last temporary destination that the client has named itself. */
+  #reserved: string | undefined
+
+  constructor(session: Session) {
+    this.#session = session
+  }
+
+  /** Each send calls it. A gateway can do so too, to refuse a producer. */
+  admitSend(destination: Destination, terms?: QueueTerms): void {
+    const { kind, name } = destination
+    if (kind === 'queue' && isDirectReplyKey(name)) return
+    this.admitWriting(destination)
+    if (kind === 'queue') {
+      if (!isScheduler(destination)) this.queueOf(name, terms)
+    } else if (!isTemporary(destination)) this.#session.host.exchanges.get(exchangeOf(destination))
+  }
+
+  admitWriting(destination: Destination): void {
+    const { host, permit } = this.#session
+    const { kind, name } = destination
+    if (kind === 'queue') {
+      if (!permit.login.may('write', host.name, 'amq.default')) permit.require('write', 'queue', name)
+    } else if (isTemporary(destination)) this.#temporary(destination)
+    else {
+      checkName('the name of a topic', name)
+      permit.toPublish(exchangeOf(destination), name)
+    }
+  }
+
+  /** Checks the permission for the topic of the other protocols with which a key begins, if there is one. */
+  admitTopicOf({ exchange, key }: Place, action: 'Pub' | 'Sub'): void {
+    const { host, parts, permit } = this.#session
+    const [topic = ''] = key.split('.')
+    if (exchange === 'amq.topic' && host.name === '/' && parts.broker.bridge.access.destination(topic))
+      permit.toUseTopic(topic, action)
+  }
+
+  hasVanished(destination: Destination): boolean {
+    return isTemporary(destination) && !this.#session.host.queues.find(keyOf(destination))
+  }
+
+  admitReading(destination: Destination): void {
+    const { host, permit } = this.#session
+    if (isTemporary(destination)) {
+      if (host.queues.ownerOf(this.#temporary(destination)) !== this.#session)
+        throw new Refusal(
+          'destination',
+          `the temporary destination ${destination.name} belongs to another connection`,
+        )
+    } else if (destination.kind === 'queue') permit.require('read', 'queue', destination.name)
+    else permit.toSubscribe(bindingPlaceOf(destination))
+  }
+
+  /** Creates it on first use, so that the declaration of an AMQP client with the same terms matches it. */
+  queueOf(name: string, terms?: QueueTerms, isDurable = true): Queue {
+    const { host, permit } = this.#session
+    const known = host.queues.find(name)
+    if (known) return terms ? this.checkArguments(known, terms.arguments) : known
+    const topic = virtualTopicOf(name)
+    if (OWN_QUEUE.test(name) || name.startsWith('amq.'))
+      throw new Refusal('destination', `the queue ${name} does not exist, and its prefix is reserved`)
+    if (name === '' || (!topic && hasWildcard(name)))
+      throw new Refusal('destination', `'${name}' is not the name of one queue`)
+    const { arguments: own = NO_FIELDS, isAutoDelete = false } = terms ?? {}
+    permit.toDeclare('queue', name, own)
+    if (topic) this.admitReading(topic)
+    const given = { name, isDurable, isAutoDelete, isExclusive: false, arguments: own }
+    const { type } = completed(given, host.queues.jmsType)
+    const isJms = isSettingOf(type, 'jms') && Object.keys(own).length === 0
+    return this.#create(
+      isJms ? { ...given, arguments: { [JMS_ARGUMENT]: 'queue', 'x-queue-type': type } } : given,
+      topic ? [bindingOf(topic, name)] : [],
+    )
+  }
+
+  /** A queue with the rules of JMS may be from 0.12.0, which ignored these arguments. Its clients must keep working. */
+  checkArguments(queue: Queue, given: Table): Queue {
+    const own = this.#session.host.queues.definitionOf(queue).arguments
+    for (const [name, value] of Object.entries(given)) {
+      if (own[name] === value) continue
+      if (own[JMS_ARGUMENT] === undefined || name.startsWith('x-dead-letter-'))
+        throw new Refusal('invalid', `the queue ${queue.name} exists, and its ${name} is not '${value}'`)
+      this.#session.ignore(`the STOMP header ${name} for an existing queue`)
+    }
+    return queue
+  }
+
+  /** Creates a destination that the client has named. A topic needs no creation. */
+  create(destination: Destination): void {
+    const { host, parts, permit } = this.#session
+    const { kind, name } = destination
+    if (kind === 'queue') this.queueOf(name)
+    if (!isTemporary(destination)) return
+    if (
+      name.startsWith(OWN_PREFIX) ||
+      !parts.broker.jms.temporaryNames.isFreeFor(permit.login.name, host.name, name)
+    ) {
+      const reason = `the name of the temporary destination ${name} is reserved for another client`
+      permit.login.caller.logRefusal(reason)
+      throw new HostDenial(reason, subjectOf('queue', keyOf(destination)), 'configure')
+    }
+    this.declare(keyOf(destination), 'connection', 'temporary')
+    if (!parts.accounts.isOpen) this.#reserved = name
+    this.renewReservation()
+  }
+
+  /** It ends with this connection, and no client can create its name again. */
+  createTemporary(kind: 'tempQueue' | 'tempTopic'): Destination {
+    // ActiveMQ's client reads such a name as a connection id and a number
+    const destination = {
+      kind,
+      name: `${OWN_PREFIX}${this.#session.parts.random.bytes(16).toString('hex')}:1`,
+    }
+    this.declare(keyOf(destination), 'connection', 'temporary')
+    return destination
+  }
+
+  /** Also called when the connection ends, because old reservations are dropped first. */
+  renewReservation(): void {
+    const { host, parts, permit } = this.#session
+    if (this.#reserved !== undefined && parts.broker.queues.isServing)
+      parts.broker.jms.temporaryNames.reserve(permit.login.name, host.name, this.#reserved)
+  }
+
+  /** @param endsConsumers otherwise a destination with consumers is refused */
+  delete(destination: Destination, endsConsumers = false): void {
+    const { host, permit } = this.#session
+    const name = keyOf(destination)
+    if (destination.kind === 'queue') this.#admitDeletion(name)
+    else if (!isTemporary(destination)) return
+    host.queues.delete(name, this.#session, { ifUnused: !endsConsumers })
+    if (destination.kind === 'queue') permit.audit('queue.delete', subjectOf('queue', name))
+  }
+
+  /**
+   * Reports the temporary destinations of the host now, and then each change.
+   * @param hasQueues whether it also reports the queues for which the user has any permission
+   * @returns a function that ends that
+   */
+  watch(hasQueues: boolean, changed: (destination: Destination, exists: boolean) => void): () => void {
+    const { host, parts, permit } = this.#session
+    const { queues } = parts.broker
+    let isWatching = true
+    const report = ({ isDeleted, name, shape }: Queue): void => {
+      const destination = destinationAt({ exchange: '', key: name })
+      if (!isWatching || shape.space !== host.name) return
+      if (isTemporary(destination) || (hasQueues && !OWN_QUEUE.test(name) && permit.sees(name)))
+        changed(destination, !isDeleted)
+    }
+    if (hasQueues) void queues.inSlices(forEachInSteps(host.queues.all(), report))
+    else for (const queue of queues.state.temporary) report(queue)
+    const stop = queues.listen({ created: report, deleted: report })
+    return () => {
+      isWatching = false
+      stop()
+    }
+  }
+
+  /** Checks no permission of the virtual host. @param kind see `JMS_ARGUMENT` @param more further arguments */
+  declare(
+    name: string,
+    lifetime: QueueShape['lifetime'],
+    kind: string,
+    bindings: readonly Binding[] = [],
+    more: Table = NO_FIELDS,
+  ): Queue {
+    const flags = {
+      isDurable: lifetime === 'durable',
+      isExclusive: lifetime === 'connection',
+      isAutoDelete: lifetime === 'transient',
+    }
+    const table = {
+      [JMS_ARGUMENT]: kind,
+      ...(flags.isAutoDelete && { 'x-expires': ORPHAN_MS_MAX }),
+      ...more,
+      'x-queue-type': 'classic',
+    }
+    return this.#create({ name, ...flags, arguments: table }, bindings)
+  }
+
+  #create(definition: QueueDefinition, bindings: readonly Binding[]): Queue {
+    const session = this.#session
+    const { host, permit } = session
+    const { isDurable, name } = definition
+    this.checkRoom(name)
+    const queue = host.queues.declare(definition, session)
+    try {
+      for (const binding of bindings) host.bindings.add(binding, session)
+    } catch (error) {
+      host.queues.delete(name, session)
+      throw error
+    }
+    if (isDurable) permit.audit('queue.declare', subjectOf('queue', name))
+    return queue
+  }
+
+  /** @param replaced queues that are deleted first */
+  checkRoom(name: string, replaced = 0): void {
+    const { host, parts } = this.#session
+    const limit = Math.min(parts.settings.jmsQueuesMax, host.state.limitOf('max-queues'))
+    if (host.queues.count - replaced >= limit)
+      throw new Refusal(
+        'resource',
+        `cannot create ${name}: the virtual host has reached jmsQueuesMax or max-queues (${limit})`,
+      )
+  }
+
+  /** `Session.refusalOf` would audit it as a creation. */
+  #admitDeletion(name: string): void {
+    const { permit } = this.#session
+    try {
+      permit.require('configure', 'queue', name)
+    } catch (error) {
+      if (!(error instanceof HostDenial)) throw error
+      permit.audit('queue.delete', error.subject, '', 'refused')
+      throw new Refusal('security', error.message)
+    }
+  }
+
+  #temporary(destination: Destination): Queue {
+    const queue = this.#session.host.queues.find(keyOf(destination))
+    if (!queue)
+      throw new Refusal('destination', `the temporary destination ${destination.name} does not exist`)
+    return queue
+  }
+}
+
+export function bindingOf(topic: Destination, queue: string, table: Table = NO_FIELDS): Binding {
+  const { exchange, key } = bindingPlaceOf(topic)
+  return { source: exchange, kind: 'queue', destination: queue, key, arguments: table }
+}

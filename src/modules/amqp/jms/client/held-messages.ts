@@ -1,0 +1,112 @@
+import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
+import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
+import type { SendWindow } from '../../../contract/send-window.ts'
+import type { Seen, Verdict } from '../model/requests.ts'
+import { settle, type Transaction } from './transaction.ts'
+
+/** Each unacknowledged message takes memory. */
+const HELD_MAX = 1_000_000
+
+/** Limits the held messages of all consumers of a connection. */
+export class HeldLimit {
+  room: number
+  readonly #window: Pick<SendWindow, 'hold'>
+  readonly #onRoom: () => void
+
+  /** @param onRoom called when `room` rises from 0 */
+  constructor(window: Pick<SendWindow, 'hold'>, onRoom: () => void, countMax = HELD_MAX) {
+    this.#window = window
+    this.room = countMax
+    this.#onRoom = onRoom
+  }
+
+  take(): void {
+    this.room--
+    this.#window.hold(1)
+  }
+
+  free(count: number): void {
+    this.#window.hold(-count)
+    const wasFull = this.room <= 0
+    this.room += count
+    if (wasFull && this.room > 0) this.#onRoom()
+  }
+}
+
+/** The messages that a consumer has got, by their tags. Those in a transaction do not count. */
+export class HeldMessages {
+  readonly #limit: HeldLimit
+  #all = new Map<number, Delivery>()
+  #isSorted = true
+  #isClosed = false
+
+  constructor(limit: HeldLimit) {
+    this.#limit = limit
+  }
+
+  get count(): number {
+    return this.#all.size
+  }
+
+  add(tag: number, delivery: Delivery): void {
+    this.#all.set(tag, delivery)
+    this.#limit.take()
+  }
+
+  returnCountOf(tag: number): number {
+    return this.#all.get(tag)?.returnCount ?? 0
+  }
+
+  /** @param cause see `Delivery.reject` @returns whether it was held */
+  settle(tag: number, verdict: Verdict, transaction?: Transaction, cause?: string): boolean {
+    const delivery = this.#all.get(tag)
+    if (!delivery) return false
+    this.#all.delete(tag)
+    this.#limit.free(1)
+    if (transaction) transaction.addSettlement({ holder: this, tag, delivery, verdict })
+    else settle(delivery, verdict, cause)
+    return true
+  }
+
+  /** In ascending order. Includes both ends. */
+  tagsIn(first: number, last: number): number[] {
+    const tags: number[] = []
+    for (const tag of this.#tags()) {
+      if (tag > last) break
+      if (tag >= first) tags.push(tag)
+    }
+    return tags
+  }
+
+  #tags(): Iterable<number> {
+    if (!this.#isSorted) this.#all = new Map([...this.#all].sort(([one], [other]) => one - other))
+    this.#isSorted = true
+    return this.#all.keys()
+  }
+
+  takeBack(tag: number, delivery: Delivery): void {
+    this.#isSorted = false
+    if (this.#isClosed) delivery.release(true)
+    else this.add(tag, delivery)
+  }
+
+  /**
+   * Returns all messages. Those that an application has seen count as failed. Those that it may have seen are only flagged as
+   * redelivered, because otherwise a whole prefetch would reach the delivery limit together.
+   * @param seen if nothing is known, the oldest message counts as failed
+   * @param returned called with the tag of each message
+   */
+  *closing(seen: Seen | undefined, returned?: (tag: number) => void): Steps {
+    const [oldest = 0] = this.#tags()
+    const all = this.#all
+    const flaggedMax = seen?.last ?? Number.POSITIVE_INFINITY
+    const failedMax = seen ? (seen.isOfConsumer || all.has(seen.last) ? seen.last : 0) : oldest
+    this.#isClosed = true
+    this.#all = new Map()
+    yield* forEachInSteps(all, ([tag, delivery]) => {
+      delivery.release(tag <= failedMax, tag <= flaggedMax)
+      returned?.(tag)
+    })
+    this.#limit.free(all.size)
+  }
+}

@@ -1,0 +1,109 @@
+// The requests of ActiveMQ's scheduler, which are messages to a destination of their own.
+
+import { HostDenial } from '../../model/access/host-permit.ts'
+import { type ScheduledJob, ScheduledJobs } from '../../../bridge/model/feeds/scheduled-jobs.ts'
+import { JOB_PROPERTY, jobIdOf, ticketOf } from '../../../bridge/model/feeds/delayed-sends.ts'
+import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
+import { NO_KEYS } from '../../../../broker/queues/model/queue-message.ts'
+import type { JmsHead } from '../../model/jms-message/content.ts'
+import { destinationAt } from '../../model/jms-message/destination.ts'
+import type { Typed } from '../../model/jms-message/typed.ts'
+import { DELAY_PROPERTY, millisecondsOf } from '../model/delay.ts'
+import type { Session } from '../model/parts.ts'
+import { Refusal } from '../model/refusal.ts'
+import type { Sending } from '../model/requests.ts'
+import type { Destinations } from './destinations.ts'
+
+const ACTION = 'AMQ_SCHEDULER_ACTION'
+
+interface Requester extends Session {
+  readonly destinations: Destinations
+}
+
+/** Runs one request. A user sees the jobs of the destinations that it may read, and cancels those that it may also write. */
+export class SchedulerRequest {
+  readonly #session: Requester
+  readonly #head: JmsHead
+  readonly #jobs: ScheduledJobs
+
+  constructor(session: Requester, head: JmsHead) {
+    this.#session = session
+    this.#head = head
+    this.#jobs = new ScheduledJobs(session.parts.broker, session.host.name)
+  }
+
+  /** @param reply sends a message for the client */
+  async run(reply: (sending: Sending) => Promise<void>): Promise<void> {
+    const { properties, replyTo } = this.#head
+    const [action, id] = [properties.get(ACTION), properties.get(JOB_PROPERTY)]
+    if (action === 'BROWSE' && replyTo) {
+      const sending = { destinations: [replyTo], isPersistent: false, producer: undefined, sequence: 0 }
+      for await (const job of this.#chosen(false)) await reply({ ...sending, message: this.#copyOf(job) })
+    } else if (action === 'REMOVEALL') await this.#cancel(this.#chosen(true), 'all')
+    else if (action === 'REMOVE' && typeof id === 'string') {
+      const job = await this.#jobs.find(ticketOf(id))
+      if (!job) return
+      this.#admit(job, true)
+      await this.#cancel([job], id)
+    } else
+      throw new Refusal(
+        'invalid',
+        `${ACTION} must be BROWSE with a reply destination, REMOVE with ${JOB_PROPERTY}, or REMOVEALL`,
+      )
+  }
+
+  async *#chosen(isRemoval: boolean): AsyncGenerator<ScheduledJob> {
+    const { properties } = this.#head
+    const fromMs = millisecondsOf(properties, 'ACTION_START_TIME') ?? 0
+    const untilMs = millisecondsOf(properties, 'ACTION_END_TIME') ?? Number.POSITIVE_INFINITY
+    for await (const job of this.#jobs.all())
+      if (job.dueMs >= fromMs && job.dueMs <= untilMs && this.#may(job, isRemoval)) yield job
+  }
+
+  async #cancel(jobs: AsyncIterable<ScheduledJob> | ScheduledJob[], name: string): Promise<void> {
+    const { permit } = this.#session
+    let count = 0
+    try {
+      for await (const job of jobs) if (this.#jobs.cancel(job, permit.login.name)) count++
+    } finally {
+      if (count > 0) permit.audit('delay.cancel', `Job:${name}`, `count=${count}`)
+    }
+  }
+
+  #may(job: ScheduledJob, isRemoval: boolean): boolean {
+    try {
+      this.#admit(job, isRemoval)
+      return true
+    } catch (error) {
+      if (error instanceof HostDenial || (error instanceof Refusal && error.reason === 'destination'))
+        return false
+      throw error
+    }
+  }
+
+  #admit({ message }: ScheduledJob, isRemoval: boolean): void {
+    const { destinations, isEnded } = this.#session
+    if (isEnded) throw new Refusal('unavailable', 'the connection has ended')
+    const destination = destinationAt(message)
+    destinations.admitReading(destination)
+    destinations.admitTopicOf(message, 'Sub')
+    if (!isRemoval) return
+    destinations.admitWriting(destination)
+    destinations.admitTopicOf(message, 'Pub')
+  }
+
+  #copyOf({ delayMs, message, ticket }: ScheduledJob): Sending['message'] {
+    const properties = new Map<string, Typed>([
+      [JOB_PROPERTY, jobIdOf(ticket)],
+      [DELAY_PROPERTY, BigInt(delayMs)],
+      [ORIGINAL_ADDRESS, message.key],
+      [ORIGINAL_QUEUE, message.exchange === '' ? message.key : ''],
+    ])
+    message.setHead(
+      this.#session.parts.broker.hosts.formats.jms(message.format).headWith(message, properties),
+    )
+    message.ttlMs = -1
+    message.moreKeys = NO_KEYS
+    return message
+  }
+}

@@ -1,0 +1,25 @@
+import type { ListedClient } from '../../../protocol/model/listed-client.ts'
+import type { PeerLink } from '../../../transport/peer-link.ts'
+import { HostGateway, type HostParts } from '../connections/host-gateway.ts'
+import type { RelayContext } from '../../contract/passed-clients.ts'
+import type { JmsConnection } from './jms-connection.ts'
+import type { JmsParts } from './model/parts.ts'
+
+/** Serves the clients of OpenWire, AMQP 1.0 or STOMP. */
+export class JmsGateway<Token> extends HostGateway<JmsConnection<Token>, Omit<JmsParts, keyof HostParts>> {
+  constructor(
+    context: RelayContext,
+    { accounts, settings }: Pick<JmsParts, 'accounts' | 'settings'>,
+    serve: (link: PeerLink, parts: JmsParts) => JmsConnection<Token>,
+  ) {
+    super(context, { accounts, settings, random: context.broker.host.random }, serve)
+  }
+
+  protected endClients(reason: string): void {
+    for (const { client } of this.peers) client?.force(reason)
+  }
+
+  protected *listed(): Iterable<ListedClient> {
+    for (const { client } of this.peers) if (client) yield* client.listed()
+  }
+}

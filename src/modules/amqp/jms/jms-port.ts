@@ -1,0 +1,55 @@
+// What a protocol with a port of its own needs at each start. It must not import the gateway.
+import type { Connection } from '../../../base/host.ts'
+import { gauge, one } from '../../../base/metric.ts'
+import type { Dialect } from '../../../protocol/model/dialect.ts'
+import { replicasWithoutPort } from '../../../protocol/model/port-checks.ts'
+import { ProbeMarks, ProbeWatch } from '../../contract/probe-marks.ts'
+import type { Service, ServiceContext } from '../../contract/service.ts'
+
+export interface JmsPort {
+  /** As in `Protocol`. The setting of the port is `NAMEListenPort`. */
+  readonly name: string
+  readonly title: string
+  readonly addressSetting: string
+  /** The start of a frame that the mark of `ternmq doctor` does not complete. */
+  readonly probePrefix: Buffer
+}
+
+export function dialectOf({ addressSetting, name, probePrefix, title }: JmsPort): Dialect {
+  return {
+    name,
+    title,
+    checks: {
+      ...{ title, addressSetting, clients: `${title} clients`, needsLeader: true },
+      ...{ addressKey: `${name}Address`, marksKey: `${name}ProbeMarks`, warningKey: `${name}Warning` },
+      encodeProbe: (mark) => Buffer.concat([probePrefix, Buffer.from(mark, 'hex')]),
+      checkCoverage: (brokers) => replicasWithoutPort(brokers, { title, setting: `${name}ListenPort` }),
+    },
+  }
+}
+
+export function serviceOf(
+  { name, probePrefix, title }: JmsPort,
+  { management, port }: ServiceContext<unknown>,
+  load: Service['load'],
+): Service {
+  const marks = new ProbeMarks()
+  return {
+    load,
+    metrics: [
+      gauge(`ternmq_${name}_connections`, `Connections of ${title} clients`, [], () =>
+        one(port.gateway?.connectionCount ?? 0),
+      ),
+    ],
+    wrap: (connection: Connection) => new ProbeWatch(connection, probePrefix, marks),
+    facts: () => {
+      if (port.address === '') return {}
+      const warning = management.hostAccounts.warnings().join('; ')
+      return {
+        [`${name}Address`]: port.address,
+        [`${name}ProbeMarks`]: marks.text,
+        ...(warning && { [`${name}Warning`]: warning }),
+      }
+    },
+  }
+}

@@ -1,0 +1,43 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { Actor } from '../types/clients.ts'
+import { DEFAULT_FORMAT, type MessageProperties } from '../types/message-format.ts'
+import { checkName } from '../rules/value-checks.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { HostPermit } from './host-permit.ts'
+
+interface Draft {
+  readonly exchange: string
+  readonly key: string
+  readonly properties: MessageProperties
+  readonly body: Buffer
+}
+
+/**
+ * Publishes the message of a tool or an HTTP request, after the checks of size, permissions and quota.
+ * @returns the outcome of `HostPublisher.publish`
+ */
+export function publishOne(
+  sender: Actor & { readonly broker: Broker },
+  permit: HostPermit,
+  { body, exchange, key, properties }: Draft,
+): number {
+  checkName('the routing key', key)
+  const message = Object.assign(new QueueMessage(), { exchange, key })
+  message.setBody(body)
+  checkBodySize(sender.broker, message)
+  sender.broker.hosts.formats.of(DEFAULT_FORMAT).setProperties(message, properties)
+  for (const each of [key, ...message.moreKeys]) permit.toPublish(exchange, each)
+  if (properties.userId !== undefined) permit.toSignAs(properties.userId)
+  permit.login.caller.admitSend({}, 1, message.bodyBytes)
+  return permit.host.publisher.publish(message, sender)
+}
+
+/** @throws MqError messageIllegal */
+export function checkBodySize({ settings: { maxMessageSize } }: Broker, { bodyBytes }: QueueMessage): void {
+  if (bodyBytes > maxMessageSize)
+    throw new MqError(
+      'messageIllegal',
+      `a message has ${bodyBytes} bytes, but maxMessageSize is ${maxMessageSize}`,
+    )
+}

@@ -1,0 +1,58 @@
+// A property of JMS cannot be a list. So `x-death` is text: a line `count reason seconds queue exchange key` per death.
+import type { Typed } from '../jms-message/typed.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Death } from '../types/message-format.ts'
+import { type Table, Timestamp } from '../types/table.ts'
+
+export const DEATHS = 'x-death'
+
+const LINE = /^(\d{1,15}) ([a-z_]+) (\d{1,15}) ([^ ]*) ([^ ]*) ([^ ]*)$/
+
+const escaped = (name: string): string => name.replace(/[% \n]/g, encodeURIComponent)
+const unescaped = (name = ''): string => name.replace(/%(25|20|0A)/g, decodeURIComponent)
+
+/** In RabbitMQ's form. */
+export function deathsOf(property: Typed | undefined): Table[] {
+  return linesOf(property).map(([, count, reason = '', seconds, queue, exchange, key]) => ({
+    count: Number(count),
+    reason,
+    queue: unescaped(queue),
+    time: new Timestamp(Number(seconds)),
+    exchange: unescaped(exchange),
+    'routing-keys': [unescaped(key)],
+  }))
+}
+
+export function withDeath(
+  property: Typed | undefined,
+  death: Death,
+  { exchange, key }: QueueMessage,
+): string {
+  const lines = linesOf(property)
+  const same = lines.find(
+    ([, , reason, , queue]) => reason === death.reason && unescaped(queue) === death.queue,
+  )
+  const first = same
+    ? [Number(same[1]) + 1, ...same.slice(2)]
+    : [1, death.reason, Math.floor(death.timeMs / 1000), ...[death.queue, exchange, key].map(escaped)]
+  return [first.join(' '), ...lines.filter((line) => line !== same).map(([text]) => text)].join('\n')
+}
+
+/** The headers that RabbitMQ sets beside `x-death`. */
+export function summaryOf(
+  { queue, reason }: Death,
+  { exchange }: QueueMessage,
+  isFirst: boolean,
+): Record<string, string> {
+  const named = (which: 'first' | 'last') => ({
+    [`x-${which}-death-exchange`]: exchange,
+    [`x-${which}-death-queue`]: queue,
+    [`x-${which}-death-reason`]: reason,
+  })
+  return { ...(isFirst && named('first')), ...named('last') }
+}
+
+function linesOf(property: Typed | undefined): RegExpExecArray[] {
+  const lines = typeof property === 'string' ? property.split('\n') : []
+  return lines.map((line) => LINE.exec(line)).filter((line) => line !== null)
+}

@@ -1,0 +1,102 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { JmsHead } from '../jms-message/content.ts'
+import { unsized } from '../jms-message/plain-body.ts'
+import { replyAddressOf } from '../jms-message/reply-address.ts'
+import { Sized, type Typed } from '../jms-message/typed.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { GROUP_HEADER, type JmsFormat, SEQUENCE_HEADER } from '../types/jms-format.ts'
+import type { Death, HeaderValue, MessageFormat, MessageProperties } from '../types/message-format.ts'
+import type { Table, Value } from '../types/table.ts'
+import { TEN_YEARS_MS } from '../rules/settings.ts'
+import { isShort } from './host-head.ts'
+import { DEATHS, deathsOf, summaryOf, withDeath } from './jms-deaths.ts'
+
+const TEXTS = ['contentType', 'contentEncoding', 'correlationId', 'messageId', 'type', 'userId'] as const
+
+/** The heads of a `JmsFormat`, for routing and dead letters. */
+export class JmsHeads implements MessageFormat {
+  readonly id: number
+  readonly #format: JmsFormat
+
+  constructor(format: JmsFormat) {
+    this.id = format.id
+    this.#format = format
+  }
+
+  headersOf(message: QueueMessage): Table {
+    return headerTableOf(this.#format.headOf(message))
+  }
+
+  propertiesOf(message: QueueMessage): MessageProperties {
+    const head = this.#format.headOf(message)
+    return { ...basicPropertiesOf(head, message), headers: headerTableOf(head) }
+  }
+
+  setProperties(): void {
+    throw new MqError('notSupported', `only clients create messages of format ${this.id}`)
+  }
+
+  putHeaders(message: QueueMessage, headers: Readonly<Record<string, HeaderValue>>): void {
+    const properties = new Map<string, Typed>()
+    for (const [name, value] of Object.entries(headers))
+      properties.set(name, typeof value === 'number' && Number.isSafeInteger(value) ? BigInt(value) : value)
+    message.setHead(this.#format.headWith(message, properties))
+  }
+
+  headAfter(death: Death, message: QueueMessage): Buffer {
+    const { plain, properties } = this.#format.headOf(message)
+    const earlier = properties.get(DEATHS)
+    const added = {
+      [DEATHS]: withDeath(earlier, death, message),
+      ...(plain && summaryOf(death, message, deathsOf(earlier).length === 0)),
+    }
+    return this.#format.headWith(message, new Map(Object.entries(added)))
+  }
+}
+
+/** Those that the default format can hold, without the headers. */
+export function basicPropertiesOf(given: JmsHead, { ttlMs }: QueueMessage): MessageProperties {
+  const head = given.plain ? { ...given, ...given.plain } : given
+  const properties: MessageProperties = { deliveryMode: head.isPersistent ? 2 : 1 }
+  if (head.priority !== undefined) properties.priority = head.priority
+  for (const name of TEXTS) {
+    const text = head[name]
+    if (isShort(text)) properties[name] = text
+  }
+  const replyTo = head.replyTo && replyAddressOf(head.replyTo)
+  if (isShort(replyTo)) properties.replyTo = replyTo
+  if (head.timestampMs > 0 && Number.isSafeInteger(head.timestampMs))
+    properties.timestamp = Math.floor(head.timestampMs / 1000)
+  if (ttlMs >= 0) properties.expiration = String(Math.min(Math.ceil(ttlMs), TEN_YEARS_MS))
+  return properties
+}
+
+/** The group, the annotations and the properties. */
+export function* typedHeadersOf({
+  groupId,
+  groupSequence,
+  plain,
+  properties,
+}: JmsHead): Iterable<[string, Typed]> {
+  if (groupId !== undefined) yield [GROUP_HEADER, groupId]
+  if (groupSequence) yield [SEQUENCE_HEADER, new Sized('int', groupSequence)]
+  if (plain) yield* plain.headers
+  yield* properties
+}
+
+function headerTableOf(head: JmsHead): Table {
+  const [table, deaths] = [fieldsOf(typedHeadersOf(head)), deathsOf(head.properties.get(DEATHS))]
+  return deaths.length > 0 ? { ...table, [DEATHS]: deaths } : table
+}
+
+function fieldsOf(entries: Iterable<[string, Typed]>): Table {
+  return Object.fromEntries(Array.from(entries, ([name, value]) => [name, untyped(value)]))
+}
+
+function untyped(value: Typed): Value {
+  if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value)
+  if (typeof value !== 'object' || value === null) return value
+  if (value instanceof Sized) return unsized(value)
+  if (Buffer.isBuffer(value)) return value.toString()
+  return 'length' in value ? value.map(untyped) : fieldsOf(value)
+}

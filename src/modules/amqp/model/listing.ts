@@ -1,0 +1,90 @@
+import type { Clock } from '../../../base/host.ts'
+import { WorkSlices } from '../../../base/work-slices.ts'
+import type { ChannelFacts, ConnectionFacts, ConsumerFacts, HostConnection } from './types/clients.ts'
+
+/** So many items are sorted in one step. */
+const RUN_LENGTH = 2048
+
+export interface PageQuery<Item> {
+  /** Items with equal keys keep their order. */
+  keyOf(item: Item): string | number
+  readonly matches?: ((item: Item) => boolean) | undefined
+  readonly isReversed?: boolean | undefined
+  readonly skip: number
+  readonly countMax: number
+}
+
+export interface Page<Item> {
+  readonly items: Item[]
+  readonly matchCount: number
+  readonly totalCount: number
+}
+
+interface Keyed<Item> {
+  readonly key: string | number
+  readonly item: Item
+}
+
+/**
+ * Filters and sorts in slices. The memory depends on the end of the page, not on the number of items.
+ * @param items undefined is a step of a search that has found nothing
+ */
+export async function pageOf<Item>(
+  clock: Clock,
+  items: Iterable<Item | undefined>,
+  query: PageQuery<Item>,
+): Promise<Page<Item>> {
+  const slices = new WorkSlices(clock, 16 * RUN_LENGTH)
+  const end = query.skip + query.countMax
+  const sign = query.isReversed ? -1 : 1
+  const compare = (a: Keyed<Item>, b: Keyed<Item>): number =>
+    sign * (a.key < b.key ? -1 : Number(a.key > b.key))
+  let kept: Keyed<Item>[] = []
+  let [matchCount, totalCount] = [0, 0]
+  for (const item of items) {
+    if (item !== undefined) totalCount++
+    if (item !== undefined && (query.matches?.(item) ?? true)) {
+      matchCount++
+      kept.push({ key: query.keyOf(item), item })
+    }
+    if (kept.length >= Math.max(RUN_LENGTH, 2 * end))
+      kept = (await sorted(kept, compare, slices)).slice(0, end)
+    if (slices.isDue()) await slices.pause()
+  }
+  const page = (await sorted(kept, compare, slices)).slice(query.skip, end)
+  return { items: page.map(({ item }) => item), matchCount, totalCount }
+}
+
+/** A stable merge sort that pauses. */
+async function sorted<Item extends object>(
+  items: Item[],
+  compare: (a: Item, b: Item) => number,
+  slices: WorkSlices,
+): Promise<Item[]> {
+  if (slices.isDue(RUN_LENGTH)) await slices.pause()
+  if (items.length <= RUN_LENGTH) return items.sort(compare)
+  const left = await sorted(items.slice(0, items.length >> 1), compare, slices)
+  const right = await sorted(items.slice(left.length), compare, slices)
+  for (let [at, leftAt] = [0, 0]; ; at++) {
+    const a = left[leftAt]
+    const b = right[at - leftAt]
+    const next = a && (!b || compare(a, b) <= 0) ? left[leftAt++] : b
+    if (!next) return items
+    items[at] = next
+    if (at % RUN_LENGTH === 0 && slices.isDue(RUN_LENGTH)) await slices.pause()
+  }
+}
+
+export interface ListedConsumer {
+  readonly connection: ConnectionFacts
+  readonly channel: ChannelFacts
+  readonly consumer: ConsumerFacts
+}
+
+export function* consumersOf(connections: Iterable<HostConnection>): Iterable<ListedConsumer> {
+  for (const each of connections) {
+    const connection = each.facts()
+    for (const channel of each.channels())
+      for (const consumer of channel.consumers) yield { connection, channel, consumer }
+  }
+}

@@ -1,0 +1,60 @@
+import { unmet } from '../types/host-error.ts'
+import type { MessageProperties } from '../types/message-format.ts'
+import { fieldOf, type Table, textOf, type Value } from '../types/table.ts'
+import type { Link } from './binding-graph.ts'
+import type { ExchangeType, Walk } from './exchange-type.ts'
+import { itemsOf } from './few.ts'
+import { fractionOf, hashOf } from './text-hash.ts'
+
+const PROPERTIES = new Map<Value | undefined, keyof MessageProperties>([
+  ['correlation_id', 'correlationId'],
+  ['message_id', 'messageId'],
+  ['timestamp', 'timestamp'],
+])
+
+/**
+ * Chooses one binding, whose key is its weight. Rendezvous hashing does not depend on the order of the bindings,
+ * so restarts and leader changes move no key.
+ */
+export const HASH_EXCHANGE: ExchangeType = {
+  argumentNames: ['hash-header', 'hash-property'],
+
+  checkArguments({ 'hash-header': header, 'hash-property': property }) {
+    if (header !== undefined && property !== undefined)
+      throw unmet('hash-header and hash-property are mutually exclusive')
+    if (header !== undefined && typeof header !== 'string') throw unmet('hash-header must be a string')
+    if (property !== undefined && !PROPERTIES.has(property))
+      throw unmet(`Unsupported property: ${plain(property)}`)
+  },
+
+  checkBinding({ key }) {
+    if (!/^[+-]?\d+$/.test(key)) throw unmet(`The binding key must be an integer: <<"${key}">>`)
+    if (Number(key) < 1) throw unmet('The binding key must be greater than 0')
+  },
+
+  route(source, walk, table) {
+    const hash = hashOf(plain(hashedValue(walk, table) ?? ''))
+    let best: Link | undefined
+    let bestScore = 0
+    for (const links of source.byKey.values())
+      for (const link of itemsOf(links)) {
+        const fraction = fractionOf(Math.imul(hash, 0x9e3779b1) ^ hashOf(link.destination.name))
+        const score = Number(link.key) / -Math.log(fraction)
+        if (score <= bestScore || link.destination.isDeleted) continue
+        best = link
+        bestScore = score
+      }
+    walk.follow(best)
+  },
+}
+
+function hashedValue(walk: Walk, table: Table): Value | undefined {
+  const header = table['hash-header']
+  if (typeof header === 'string') return fieldOf(walk.headers, header)
+  const property = PROPERTIES.get(table['hash-property'])
+  return property ? walk.format.propertiesOf(walk.message)[property] : walk.message.key
+}
+
+function plain(value: Value): string {
+  return typeof value === 'string' ? value : textOf(value)
+}

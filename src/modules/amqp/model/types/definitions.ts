@@ -1,0 +1,56 @@
+import { DEFAULT_HOST, type HostSettings, QUEUE_TYPES } from '../../../../protocol/catalogue/hosts.ts'
+import type { Table } from './table.ts'
+
+export { DEFAULT_HOST, type HostSettings, QUEUE_TYPES }
+
+/** The exchange of the default host at which messages cross to and from other protocols. */
+export const TOPIC_EXCHANGE = 'amq.topic'
+
+/** An exchange of this type routes as its argument `x-delayed-type` says. The `HostExtension` adds the delay. */
+export const DELAYED_TYPE = 'x-delayed-message'
+
+export type QueueType = (typeof QUEUE_TYPES)[number]
+
+export interface QueueDefinition {
+  /** Empty in a declaration: the broker chooses it. */
+  readonly name: string
+  readonly isDurable: boolean
+  readonly isExclusive: boolean
+  readonly isAutoDelete: boolean
+  readonly arguments: Table
+}
+
+export interface ExchangeDefinition {
+  readonly name: string
+  readonly type: string
+  readonly isDurable: boolean
+  readonly isAutoDelete: boolean
+  readonly isInternal: boolean
+  readonly arguments: Table
+}
+
+export type DestinationKind = 'queue' | 'exchange'
+
+export interface Binding {
+  readonly source: string
+  readonly kind: DestinationKind
+  readonly destination: string
+  readonly key: string
+  readonly arguments: Table
+}
+
+export interface Policy {
+  readonly name: string
+  readonly pattern: string
+  /** `all`, `exchanges`, `queues`, `classic_queues`, `quorum_queues` or `streams`. */
+  readonly applyTo: string
+  readonly priority: number
+  readonly definition: Table
+}
+
+/** The policies that apply to a queue or an exchange, and their merged definition. */
+export interface AppliedPolicies {
+  readonly policy: string | undefined
+  readonly operatorPolicy: string | undefined
+  readonly definition: Table
+}

@@ -1,0 +1,97 @@
+// The loose encoding. Numbers are big-endian, and what can be null begins with a flag.
+//     frame    size (4), type (1), fields          string   flag, size (2), modified UTF-8
+//     object   flag, type (1), fields              bytes    flag, size (4), bytes
+import { MqError } from '../../../../base/errors.ts'
+import { byteAt, int32At, int64At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
+import { fromModified } from './modified-utf8.ts'
+
+export const VERSION_MAX = 12
+export const NO_BYTES: Buffer = Buffer.alloc(0)
+
+export function malformed(what: string): MqError {
+  return new MqError('badFrame', `invalid OpenWire frame: ${what}`)
+}
+
+/** All methods throw `malformed` at the end of the range. */
+export class Reader {
+  buffer: Buffer = NO_BYTES
+  at = 0
+  end = 0
+  version: number = VERSION_MAX
+
+  set(buffer: Buffer, at = 0, end: number = buffer.length): this {
+    this.buffer = buffer
+    this.at = at
+    this.end = end
+    return this
+  }
+
+  /** @returns where the skipped bytes begin */
+  skip(bytes: number): number {
+    const { at } = this
+    if (bytes < 0 || at + bytes > this.end) throw malformed('a field exceeds its frame')
+    this.at += bytes
+    return at
+  }
+
+  byte(): number {
+    return (byteAt(this.buffer, this.skip(1)) << 24) >> 24
+  }
+
+  flag(): boolean {
+    return this.byte() !== 0
+  }
+
+  uint16(): number {
+    return uint16At(this.buffer, this.skip(2))
+  }
+
+  int(): number {
+    return int32At(this.buffer, this.skip(4))
+  }
+
+  long(): number {
+    return int64At(this.buffer, this.skip(8))
+  }
+
+  bigint(): bigint {
+    return this.buffer.readBigInt64BE(this.skip(8))
+  }
+
+  slice(bytes: number): Buffer {
+    return this.buffer.subarray(this.skip(bytes), this.at)
+  }
+
+  text(bytes: number): string {
+    const at = this.skip(bytes)
+    const text = this.buffer.toString('utf8', at, this.at)
+    return text.includes('\ufffd') ? fromModified(this.buffer.subarray(at, this.at)).toString() : text
+  }
+
+  string(): string | undefined {
+    return this.flag() ? this.text(this.uint16()) : undefined
+  }
+
+  skipString(): void {
+    if (this.flag()) this.skip(this.uint16())
+  }
+
+  /** Begins an object. @returns its type, or 0 for null */
+  type(): number {
+    if (!this.flag()) return 0
+    const type = this.byte()
+    if (type <= 0) throw malformed(`an object has the type ${type}`)
+    return type
+  }
+
+  /** Begins an object that can only have this type. @returns false for null */
+  has(type: number): boolean {
+    const found = this.type()
+    if (found !== 0 && found !== type) throw malformed(`expected an object of type ${type}, got ${found}`)
+    return found !== 0
+  }
+
+  require(type: number): void {
+    if (!this.has(type)) throw malformed(`an object of type ${type} is missing`)
+  }
+}

@@ -1,0 +1,55 @@
+import type { Random } from '../../../../base/host.ts'
+import { PRODUCER_ID } from '../codec/commands.ts'
+import type { Reader } from '../codec/reader.ts'
+import type { ValueOf } from '../codec/shape.ts'
+import { ID_TYPES, TEXT_VIEW_VERSION } from '../codec/type-codes.ts'
+import { Writer } from '../codec/writer.ts'
+import { skipProducerId } from '../format/stored-head.ts'
+
+const WORD = 2 ** 32
+
+/**
+ * Clients return the broker sequence of a message id in their acks, also after a failover. It is the tag of the delivery
+ * plus 62 random bits. So an id of an earlier connection yields a number far outside the tags of this one.
+ */
+export class DeliveryIds {
+  /** For the message ids that the broker makes. */
+  readonly producerId: ValueOf<typeof PRODUCER_ID>
+  readonly encodedProducerId: Buffer
+  readonly #high: number
+  readonly #low: number
+
+  constructor(random: Random) {
+    this.#high = 1 + (random.u32() >>> 2)
+    this.#low = random.u32()
+    this.producerId = {
+      connection: `ID:${this.#high.toString(36)}-${this.#low.toString(36)}`,
+      session: 1,
+      value: 1,
+    }
+    const writer = new Writer().type(PRODUCER_ID.type)
+    PRODUCER_ID.write(writer, this.producerId)
+    this.encodedProducerId = writer.written
+  }
+
+  write(writer: Writer, tag: number): void {
+    const low = this.#low + tag
+    writer.int(this.#high + Math.floor(low / WORD)).int(low >>> 0)
+  }
+
+  /** Reads a message id, which may be null. */
+  readTag(reader: Reader): number | undefined {
+    if (!reader.has(ID_TYPES.message)) return undefined
+    if (reader.version >= TEXT_VIEW_VERSION) reader.skipString()
+    skipProducerId(reader)
+    reader.skip(8)
+    return (reader.int() - this.#high) * WORD + ((reader.int() >>> 0) - this.#low)
+  }
+
+  /** @param sequence -1, or 0 from older clients: the application has got nothing. @returns undefined if it is not known */
+  lastSeen(sequence: bigint | undefined): number | undefined {
+    if (sequence === -1n || sequence === 0n) return 0
+    if (sequence === undefined || sequence < 0n) return undefined
+    return Number(sequence - (BigInt(this.#high) << 32n)) - this.#low
+  }
+}

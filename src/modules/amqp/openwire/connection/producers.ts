@@ -1,0 +1,146 @@
+import { checkName } from '../../model/rules/value-checks.ts'
+import { isAscii } from '../../../../protocol/bytes/repeated-text.ts'
+import type { Destination } from '../../model/jms-message/destination.ts'
+import type { JmsClient } from '../../jms/client/jms-client.ts'
+import type { Transaction } from '../../jms/client/transaction.ts'
+import { Refusal } from '../../jms/model/refusal.ts'
+import { PRODUCER_ACK, PRODUCER_ID, type PRODUCER_INFO } from '../codec/commands.ts'
+import { readDestinations, skipDestination } from '../codec/destinations.ts'
+import { NO_BYTES, type Reader } from '../codec/reader.ts'
+import type { ValueOf } from '../codec/shape.ts'
+import { IncomingMessage } from './incoming-message.ts'
+import type { Replies, Token } from './replies.ts'
+import { type Scope, SessionTable } from './session-table.ts'
+import { readTransactionId, type Transactions } from './transactions.ts'
+
+/** What a client counts in its window for a message, besides the content and the properties. */
+const MESSAGE_BYTES = 1024
+const REMEMBERED_BYTES_MAX = 128
+
+interface Producer {
+  readonly id: ValueOf<typeof PRODUCER_ID>
+  readonly hasWindow: boolean
+  /** See `Sending.producer`. */
+  readonly key: string | undefined
+  /** Of its last message, and their encoding. */
+  destinations: readonly Destination[]
+  encoded: string
+}
+
+/** Frees the window of a producer, also if its message was refused. */
+class WindowAck {
+  readonly #replies: Replies
+  readonly #producer: Producer
+  readonly #size: number
+
+  constructor(replies: Replies, producer: Producer, size: number) {
+    this.#replies = replies
+    this.#producer = producer
+    this.#size = size
+  }
+
+  answered(refusal: Refusal | undefined): void {
+    this.#replies.send(PRODUCER_ACK, { producerId: this.#producer.id, size: this.#size })
+    this.#replies.answer(undefined, refusal)
+  }
+}
+
+const incoming = new IncomingMessage()
+
+/** The producers of a connection, and their sends. */
+export class Producers {
+  readonly #client: JmsClient<Token>
+  readonly #replies: Replies
+  readonly #transactions: Transactions
+  readonly #hasFailover: boolean
+  readonly #all: SessionTable<Producer>
+
+  constructor(client: JmsClient<Token>, replies: Replies, transactions: Transactions, hasFailover: boolean) {
+    this.#client = client
+    this.#replies = replies
+    this.#transactions = transactions
+    this.#hasFailover = hasFailover
+    this.#all = new SessionTable(client.peer)
+  }
+
+  add({ destinations, producerId, windowBytes = 0 }: ValueOf<typeof PRODUCER_INFO>): void {
+    checkName('the connection id', producerId.connection ?? '')
+    for (const destination of destinations) this.#client.destinations.admitSend(destination)
+    this.#all.add(producerId, () => this.#create(producerId, windowBytes > 0))
+  }
+
+  close(scope: Scope): void {
+    const client = this.#client
+    const keys = this.#all.remove(scope).flatMap(({ key }) => key ?? [])
+    const answered = (): void => {
+      for (const key of keys) client.forgetProducer(key)
+    }
+    // a failover repeats the sends that have no answer yet
+    if (keys.length > 0) client.confirm({ answered })
+  }
+
+  /** @param cutBytes see `Splitter` */
+  send(type: number, reader: Reader, token: Token | undefined, cutBytes: number): void {
+    const client = this.#client
+    const { host, settings } = client.parts.broker
+    let transaction: Transaction | undefined
+    incoming.payloadBytes = reader.end - reader.at + cutBytes
+    const producer = this.#readProducer(reader)
+    incoming.destinations = destinationsOf(producer, reader)
+    incoming.producer = producer.key
+    try {
+      transaction = this.#transactions.get(readTransactionId(reader))
+      if (cutBytes > 0)
+        throw new Refusal(
+          'invalid',
+          `a message has ${incoming.payloadBytes} bytes, but maxMessageSize is ${settings.maxMessageSize}`,
+        )
+      incoming.read(type, reader, host.clock)
+      client.send(incoming, token ?? this.#windowAck(producer), transaction, token !== undefined)
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error
+      if (transaction) transaction.failure ??= error
+      client.refuse(token ?? this.#windowAck(producer), error)
+    }
+    incoming.message.setBody(NO_BYTES)
+  }
+
+  #windowAck(producer: Producer): Token | undefined {
+    return producer.hasWindow
+      ? new WindowAck(this.#replies, producer, MESSAGE_BYTES + incoming.payloadBytes)
+      : undefined
+  }
+
+  /** A failover can repeat the send of a closed producer. */
+  #readProducer(reader: Reader): Producer {
+    reader.skip(5)
+    reader.require(PRODUCER_ID.type)
+    const { at } = reader
+    reader.skipString()
+    const value = reader.long()
+    return (
+      this.#all.get(reader.long(), value) ??
+      this.#create(PRODUCER_ID.read(reader.set(reader.buffer, at, reader.end)), false)
+    )
+  }
+
+  #create(id: Producer['id'], hasWindow: boolean): Producer {
+    const key = this.#hasFailover
+      ? this.#client.producerOf(`${id.connection}:${id.session}:${id.value}`)
+      : undefined
+    return { id, hasWindow, key, destinations: [], encoded: '' }
+  }
+}
+
+function destinationsOf(producer: Producer, reader: Reader): readonly Destination[] {
+  const { at, buffer, end } = reader
+  skipDestination(reader)
+  const bytes = reader.at - at
+  if (bytes === producer.encoded.length && isAscii(buffer, at, producer.encoded)) return producer.destinations
+  const destinations = readDestinations(reader.set(buffer, at, end))
+  if (bytes <= REMEMBERED_BYTES_MAX) {
+    producer.destinations = destinations
+    producer.encoded = buffer.toString('latin1', at, reader.at)
+  }
+  return destinations
+}

@@ -1,0 +1,32 @@
+// Destinations as all connections write them. `/temp-queue/NAME` has a meaning only within one connection.
+import { parseName, parsePath, unescaped } from '../../model/jms-message/address.ts'
+import type { Destination } from '../../model/jms-message/destination.ts'
+
+const PREFIXES = {
+  queue: '/queue/',
+  topic: '/topic/',
+  tempQueue: '/remote-temp-queue/',
+  tempTopic: '/remote-temp-topic/',
+} as const
+const KINDS = Object.keys(PREFIXES) as (keyof typeof PREFIXES)[]
+
+export function addressOf(destination: Destination): string {
+  if (destination.kind !== 'exchange') return PREFIXES[destination.kind] + destination.name
+  const { exchange, name } = destination
+  if (exchange === '') return `/amq/queue/${encoded(name)}`
+  return `/exchange/${encoded(exchange)}${name && `/${encoded(name)}`}`
+}
+
+/** As in ActiveMQ, a name without a leading slash is a queue. @returns undefined for an unknown prefix */
+export function destinationOf(address: string): Destination | undefined {
+  for (const kind of KINDS)
+    if (address.startsWith(PREFIXES[kind])) return { kind, name: address.slice(PREFIXES[kind].length) }
+  const [known, exchange = '', key = ''] =
+    /^\/(?:amq\/queue|reply-queue|exchange\/([^/]*))(?:\/(.*))?$/s.exec(address) ?? []
+  if (known) return { kind: 'exchange', exchange: unescaped(exchange), name: unescaped(key) }
+  return address === '' || address.startsWith('/') ? parsePath(address) : parseName(address)
+}
+
+function encoded(name: string): string {
+  return name.replace(/[%/]/g, encodeURIComponent)
+}

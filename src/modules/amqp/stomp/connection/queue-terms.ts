@@ -1,0 +1,31 @@
+import type { Value } from '../../model/types/table.ts'
+import type { QueueTerms } from '../../jms/model/requests.ts'
+import { flagOf, type Headers, integerOf } from '../codec/headers.ts'
+
+/** The queue arguments that RabbitMQ takes from headers. With any other, a worker's declaration would differ. */
+export const QUEUE_HEADERS: ReadonlyMap<string, 'integer' | 'text'> = new Map([
+  ['x-dead-letter-exchange', 'text'],
+  ['x-dead-letter-routing-key', 'text'],
+  ['x-expires', 'integer'],
+  ['x-max-age', 'text'],
+  ['x-max-length', 'integer'],
+  ['x-max-length-bytes', 'integer'],
+  ['x-max-priority', 'integer'],
+  ['x-message-ttl', 'integer'],
+  ['x-queue-type', 'text'],
+  ['x-stream-filter-size-bytes', 'integer'],
+  ['x-stream-max-segment-size-bytes', 'integer'],
+])
+
+/** Reads a SEND or SUBSCRIBE. @returns undefined if it says nothing about its queue */
+export function queueTermsOf(headers: Headers): QueueTerms | undefined {
+  const isAutoDelete = flagOf(headers, 'auto-delete')
+  let table: Record<string, Value> | undefined
+  for (const name of headers.keys()) {
+    const type = QUEUE_HEADERS.get(name)
+    if (!type) continue
+    table ??= {}
+    table[name] = (type === 'text' ? headers.get(name) : integerOf(headers, name)) ?? ''
+  }
+  return table || isAutoDelete !== undefined ? { isAutoDelete, arguments: table ?? {} } : undefined
+}

@@ -1,0 +1,130 @@
+import { messageOf } from '../../../../base/errors.ts'
+import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
+import { recordBytesMax } from '../../../amqp/model/types/host-extension.ts'
+import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { DefinitionKind } from '../types/bridge-parts.ts'
+import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
+import { TopicTail } from '../topics/topic-tail.ts'
+
+const RETRY_MS = 5000
+
+/** Publishes the copy of a record. */
+type Publish = (record: RecordScan) => void
+
+interface Feed {
+  readonly topic: Topic
+  readonly publish: Publish
+  /** By queue id. */
+  readonly tails: TopicTail[]
+}
+
+/**
+ * Reads topics for exchanges and sessions, while the engine serves. The copies of a batch and the position after it are in one entry
+ * of the journal, so each record gets to its queues exactly once.
+ */
+export class Feeds {
+  readonly #access: TopicAccess
+  /** By `keyOf`. A queue without a position is read from its start. */
+  readonly #positions: DefinedMap<number>
+  readonly #open = new Map<string, Feed>()
+
+  constructor(access: TopicAccess) {
+    this.#access = access
+    this.#positions = new DefinedMap(access.parts.engine, DefinitionKind.POSITION)
+  }
+
+  positionOf(topic: Topic, queueId: number): number {
+    return this.#positions.all.get(keyOf(topic, queueId)) ?? 0
+  }
+
+  /**
+   * Lets a feed that is opened next leave out the present records.
+   * @throws MqError storeUnreadable
+   */
+  skipAll(topic: Topic): void {
+    const existing = this.#access.parts.store.queues.finderOf(topic.name)
+    for (let queueId = 0; queueId < queueCountOf(topic); queueId++) {
+      const end = existing(queueId)?.maxOffset ?? 0
+      if (end > 0) this.#positions.set(keyOf(topic, queueId), end)
+    }
+  }
+
+  /** Call it again when the topic has got more queues. */
+  open(topic: Topic, publish: Publish): void {
+    const feed = this.#open.get(topic.name) ?? { topic, publish, tails: [] }
+    this.#open.set(topic.name, feed)
+    this.#extend(feed)
+  }
+
+  /**
+   * Must precede the publishes of a record's message, which then share its body.
+   * @param record undefined if it is not in this log
+   * @throws as `QueueEngine.publish`
+   */
+  admit(message: QueueMessage, record: RecordScan | undefined): void {
+    const { engine } = this.#access.parts
+    engine.checkPublish(recordBytesMax(message))
+    if (record && (record.sysFlag & MessageSysFlag.COMPRESSED) === 0)
+      engine.shareBody(message, record.physicalOffset)
+  }
+
+  /** Also deletes the positions. */
+  close(name: string): void {
+    const feed = this.#open.get(name)
+    if (!feed) return
+    this.#open.delete(name)
+    for (const [queueId, tail] of feed.tails.entries()) {
+      tail.stop()
+      if (this.#access.parts.engine.isServing) this.#positions.delete(keyOf(feed.topic, queueId))
+    }
+  }
+
+  /** Called after a takeover has opened all feeds. Others have ended while the engine did not serve. */
+  dropUnused(): void {
+    const used = new Set(Array.from(this.#open.values(), ({ topic }) => idOf(topic)))
+    for (const key of this.#positions.all.keys())
+      if (!used.has(key.slice(0, key.indexOf(' ')))) this.#positions.delete(key)
+  }
+
+  reset(): void {
+    for (const name of this.#open.keys()) this.close(name)
+  }
+
+  #extend(feed: Feed): void {
+    const { log, scope, store } = this.#access.parts
+    const { publish, tails, topic } = feed
+    if (this.#open.get(topic.name) !== feed) return
+    try {
+      for (let queueId = tails.length; queueId < queueCountOf(topic); queueId++) {
+        const key = keyOf(topic, queueId)
+        const moved = (next: number): void => this.#positions.set(key, next)
+        const { nextOffset } = store.queues.queue(topic.queues, queueId)
+        // a queue that has lost its end uses those offsets again
+        if (this.positionOf(topic, queueId) > nextOffset) moved(nextOffset)
+        const place = { topic, queueId, start: this.positionOf(topic, queueId) }
+        tails.push(
+          new TopicTail(this.#access, place, { credit: Number.POSITIVE_INFINITY, take: publish, moved }),
+        )
+      }
+    } catch (error) {
+      log.warn(
+        { topic: topic.name, error: messageOf(error) },
+        'could not open a topic for its bindings; retrying',
+      )
+      scope.after(RETRY_MS, () => this.#extend(feed))
+    }
+  }
+}
+
+/** The id keeps a position from applying to a later topic of the same name. */
+function keyOf(topic: Topic, queueId: number): string {
+  return `${idOf(topic)} ${queueId}`
+}
+
+export function queueCountOf({ config, readQueueNums }: Topic): number {
+  return Math.max(readQueueNums, config.writeQueueNums)
+}

@@ -1,0 +1,139 @@
+import { messageOf } from '../../../../base/errors.ts'
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import { type RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
+import {
+  type FeedBatch,
+  type FeedPart,
+  NO_OFFSET,
+  POLL_FEEDS,
+  type WantedTopic,
+} from '../../../../protocol/peer/copy-calls.ts'
+import { takeOrSkip } from '../topics/topic-tail.ts'
+import { CALL_MS, keepCopying } from './copying.ts'
+import type { GroupParts } from './group-parts.ts'
+
+const CLOCK_READINGS = 3
+
+/** Copies all wanted topics of one other group, with one long poll. It ends with its last topic. */
+export class FeedLink {
+  readonly #parts: GroupParts
+  readonly #group: string
+  /** The value tells whether the open poll has the topic. A result applies only to those. */
+  readonly #topics = new Map<string, boolean>()
+  readonly #slices: WorkSlices
+  /** What the source's clock is at least ahead of `QueueEngine.nowMs`. */
+  #aheadMs: number | undefined
+  #isPolling = false
+
+  constructor(parts: GroupParts, group: string, topic: string) {
+    this.#parts = parts
+    this.#group = group
+    this.#slices = new WorkSlices(parts.clock, 1024)
+    this.add(topic)
+    void keepCopying(
+      parts,
+      group,
+      () => !this.isEnded,
+      () => this.#copy(),
+    )
+  }
+
+  get isEnded(): boolean {
+    return this.#topics.size === 0
+  }
+
+  get wanted(): WantedTopic[] {
+    return [...this.#topics.keys()].flatMap((name) => {
+      const position = this.#parts.remotePositions.all.get(name)
+      const source = position?.sources.find(({ group }) => group === this.#group)
+      if (!position || !source) return []
+      const sinceMs = Math.floor(position.sinceMs + (this.#aheadMs ?? 0))
+      return { name, id: source.id, sinceMs, offsets: source.offsets }
+    })
+  }
+
+  add(topic: string): void {
+    if (this.#topics.has(topic)) return
+    this.#topics.set(topic, false)
+    this.#aheadMs = undefined
+    if (!this.#isPolling) return
+    this.#isPolling = false
+    this.#poll([]).catch((error) =>
+      this.#parts.log.debug({ error: messageOf(error) }, 'could not end a poll'),
+    )
+  }
+
+  delete(topic: string): void {
+    this.#topics.delete(topic)
+  }
+
+  end(): void {
+    this.#topics.clear()
+  }
+
+  #poll(topics: readonly WantedTopic[]): Promise<FeedBatch> {
+    return this.#parts.call(
+      this.#group,
+      POLL_FEEDS,
+      { group: this.#parts.settings.brokerName, topics },
+      CALL_MS,
+    )
+  }
+
+  async #copy(): Promise<void> {
+    try {
+      this.#aheadMs ??= await this.#compareClocks()
+      for (const topic of this.#topics.keys()) this.#topics.set(topic, true)
+      this.#isPolling = true
+      const { parts } = await this.#poll(this.wanted)
+      this.#isPolling = false
+      for (const part of parts)
+        for (let rest = this.#take(part); rest; rest = this.#take(rest)) await this.#slices.pause()
+    } catch (error) {
+      // the next leader has another clock
+      this.#aheadMs = undefined
+      throw error
+    }
+  }
+
+  /** The travel time of a response lowers the result, so a feed begins too early rather than too late. */
+  async #compareClocks(): Promise<number> {
+    let aheadMs = Number.NEGATIVE_INFINITY
+    for (let reading = 0; reading < CLOCK_READINGS; reading++)
+      aheadMs = Math.max(aheadMs, (await this.#poll([])).nowMs - this.#parts.engine.nowMs)
+    return aheadMs
+  }
+
+  /** The copies and their position get into one entry of the journal. @returns what is left for the next slice */
+  #take(part: FeedPart): FeedPart | undefined {
+    const { scope, topicFeeds } = this.#parts
+    if (scope.isClosed || !this.#topics.get(part.topic)) return undefined
+    const reader = { take: (record: RecordScan): void => topicFeeds.pass(record, part.topic, false) }
+    let next: number | undefined
+    try {
+      for (const record of recordsIn(part.records)) {
+        takeOrSkip(this.#parts, reader, record)
+        next = record.queueOffset + 1
+        if (this.#slices.isDue()) return { ...part, records: part.records.subarray(record.at + record.bytes) }
+      }
+      next = part.next
+      return undefined
+    } finally {
+      if (next !== undefined) this.#move(part, next)
+    }
+  }
+
+  #move({ queueId, topic }: FeedPart, next: number): void {
+    const { remotePositions } = this.#parts
+    const position = remotePositions.all.get(topic)
+    if (!position) return
+    const sources = position.sources.map((source) => {
+      if (source.group !== this.#group) return source
+      const offsets = [...source.offsets]
+      while (offsets.length < queueId) offsets.push(NO_OFFSET)
+      offsets[queueId] = next
+      return { ...source, offsets }
+    })
+    remotePositions.set(topic, { ...position, sources })
+  }
+}

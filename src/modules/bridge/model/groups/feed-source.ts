@@ -1,0 +1,151 @@
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import { recordsIn } from '../../../../protocol/message/record-scan.ts'
+import {
+  type FeedBatch,
+  type FeedPart,
+  type FeedPoll,
+  NO_OFFSET,
+  type WantedTopic,
+} from '../../../../protocol/peer/copy-calls.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import { QUEUES } from '../../../../broker/queues/journal/queue-topic.ts'
+import { shuttingDown } from '../../../../broker/shutting-down.ts'
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import { queueCountOf } from '../feeds/feeds.ts'
+import { isRoutedFor } from '../records/message-origin.ts'
+import { readFrom } from '../records/stored-records.ts'
+import { readWaitMs } from '../topics/topic-tail.ts'
+import { HOLD_MS, makeDurable } from './copying.ts'
+import type { GroupParts } from './group-parts.ts'
+
+/** A batch ends with the read that exceeds this. */
+const BATCH_BYTES = 1024 * 1024
+
+/** The hold of a poll that has records which it may not read yet. */
+const BLOCKED_MS = 100
+
+interface Place {
+  readonly topic: Topic
+  readonly view: QueueView
+  readonly offset: number
+  readonly sinceMs: number
+}
+
+/** Gives the feeds of other groups the durable records of this one. It stores nothing about them. */
+export class FeedSource {
+  readonly #parts: GroupParts
+  /** By group: ends its last poll, and counts its polls. */
+  readonly #polls = new Map<string, { readonly wake: () => void; readonly turn: number }>()
+
+  constructor(parts: GroupParts) {
+    this.#parts = parts
+  }
+
+  async poll({ group, topics }: FeedPoll): Promise<FeedBatch> {
+    this.#parts.engine.checkServing()
+    const { turn = 0, wake } = this.#polls.get(group) ?? {}
+    wake?.()
+    const woken = new Promise<void>((resolve) => this.#polls.set(group, { wake: resolve, turn: turn + 1 }))
+    const places = topics.flatMap((wanted) => this.#placesOf(wanted))
+    // each queue is the first in turn, so that no backlog delays the others for ever
+    const rotated = places.splice(turn % places.length).concat(places)
+    let parts = await this.#collect(group, rotated)
+    if (parts.length === 0 && topics.length > 0) {
+      await this.#hold(rotated, woken)
+      parts = await this.#collect(group, rotated)
+    }
+    if (parts.length > 0) await makeDurable(this.#parts)
+    return { nowMs: this.#parts.clock.nowMs(), parts }
+  }
+
+  /** Ends the polls, which may lack new queues. */
+  wakeAll(): void {
+    for (const { wake } of this.#polls.values()) wake()
+  }
+
+  /** The number of records that a feed has not copied. */
+  lagOf(wanted: WantedTopic): number {
+    return this.#placesOf(wanted).reduce((sum, { offset, view }) => sum + view.lag(offset), 0)
+  }
+
+  #placesOf({ id, name, offsets, sinceMs }: WantedTopic): Place[] {
+    const { directory, store, views } = this.#parts
+    const topic = directory.local(name, id)
+    if (!topic) return []
+    const existing = store.queues.finderOf(name)
+    const count = queueCountOf(topic)
+    const places: Place[] = []
+    // a queue that was closed can still have records for the feed
+    for (let queueId = 0; queueId < Math.max(count, offsets.length); queueId++) {
+      const queue = queueId < count ? store.queues.queue(topic.queues, queueId) : existing(queueId)
+      if (queue)
+        places.push({ topic, sinceMs, view: views.of(queue, 'topic'), offset: offsets[queueId] ?? NO_OFFSET })
+    }
+    return places
+  }
+
+  async #hold(places: readonly Place[], woken: Promise<void>): Promise<void> {
+    const { access, scope } = this.#parts
+    const follower = { changed: (): void => undefined }
+    const arrived = new Promise<void>((resolve) => {
+      follower.changed = resolve
+    })
+    const isBlocked = places.some(({ offset, view }) => !view.isReady || offset < view.end)
+    for (const { view } of places) access.watches.follow(view.queue, follower)
+    await scope.sleep(isBlocked ? BLOCKED_MS : HOLD_MS, Promise.race([arrived, woken]))
+    for (const { view } of places) access.watches.unfollow(view.queue, follower)
+  }
+
+  async #collect(group: string, places: readonly Place[]): Promise<FeedPart[]> {
+    const slices = new WorkSlices(this.#parts.clock)
+    const parts: FeedPart[] = []
+    let bytes = 0
+    for (const place of places) {
+      const { offset, topic, view } = place
+      if (this.#parts.scope.isClosed) throw shuttingDown()
+      if (topic.isDeleted || !view.isReady || offset === view.end || readWaitMs(this.#parts, topic) > 0)
+        continue
+      const { next, records } = await readFrom(this.#parts, view, await this.#startOf(place))
+      if (next !== offset)
+        parts.push({
+          topic: topic.name,
+          queueId: view.queue.queueId,
+          next,
+          records: this.#select(group, topic, records),
+        })
+      bytes += records.length
+      if (bytes >= BATCH_BYTES) break
+      if (slices.isDue(1 + (records.length >>> 10))) await slices.pause()
+    }
+    return parts
+  }
+
+  async #startOf({ offset, sinceMs, view }: Place): Promise<number> {
+    const { engine, log, store } = this.#parts
+    const { nextOffset, queueId, topic } = view.queue
+    if (offset < 0) return view.offsetAt(sinceMs)
+    if (offset <= nextOffset) return offset
+    // a deposed leader lacks records too, but cannot commit an entry. A master with a RocketMQ slave has no entries
+    if (store.features.allows(QUEUES)) engine.checkPublish(0)
+    await engine.stored()
+    log.warn(
+      { topic, queueId },
+      'a queue has lost messages that another group has copied; continuing at its end',
+    )
+    return nextOffset
+  }
+
+  /** Drops the records that the group would skip, in place. */
+  #select(group: string, topic: Topic, records: Buffer): Buffer {
+    const { access, stats } = this.#parts
+    let [count, end] = [0, 0]
+    for (const record of recordsIn(records)) {
+      if (isRoutedFor(access.reader.markOf(record), group)) continue
+      if (end < record.at) records.copyWithin(end, record.at, record.at + record.bytes)
+      end += record.bytes
+      count++
+    }
+    stats.fetchedWithoutGroup(topic, count, end)
+    return records.subarray(0, end)
+  }
+}

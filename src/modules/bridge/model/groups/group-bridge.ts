@@ -1,0 +1,88 @@
+import type { OtherGroups, RemoteTopic } from '../types/other-groups.ts'
+import { FeedSource } from './feed-source.ts'
+import type { GroupAccess, GroupParts, LocalBridge } from './group-parts.ts'
+import { Inbox } from './inbox.ts'
+import { Outboxes } from './outboxes.ts'
+import { EARLY_MS, RemoteFeeds } from './remote-feeds.ts'
+
+/** Copies messages between the bindings and sessions of one group and the topics of another (docs/internals/bridge.md). */
+export class GroupBridge implements OtherGroups {
+  readonly feeds: RemoteFeeds
+  readonly source: FeedSource
+  readonly outboxes: Outboxes
+  readonly inbox: Inbox
+  readonly #parts: GroupParts
+  /** The topics that have changed in this turn. */
+  readonly #changed = new Set<string>()
+  #hasAllChanged = false
+
+  constructor({ access, receipts, remotePositions, topicFeeds }: LocalBridge, groups: GroupAccess) {
+    const parts = { ...access.parts, ...groups, access, receipts, remotePositions, topicFeeds }
+    const { engine } = parts
+    this.#parts = parts
+    this.feeds = new RemoteFeeds(parts)
+    this.source = new FeedSource(parts)
+    this.outboxes = new Outboxes(parts)
+    this.inbox = new Inbox(parts)
+    access.others = this
+    const reset = (): void => {
+      this.feeds.reset()
+      this.outboxes.reset()
+    }
+    engine.listen({ serving: () => this.#serving(), reset })
+    if (engine.isServing) this.#serving()
+  }
+
+  get haveAudiences(): boolean {
+    return this.#parts.directory.haveAudiences
+  }
+
+  groupsOf(topic: string): readonly string[] {
+    return this.#parts.directory.find(topic)?.others ?? []
+  }
+
+  remote(topic: string): RemoteTopic | undefined {
+    return this.outboxes.remote(topic)
+  }
+
+  beforeBinding(topic: string): Promise<void> | undefined {
+    const { scope, topicFeeds } = this.#parts
+    return topicFeeds.isWanted(topic) || this.groupsOf(topic).length === 0
+      ? undefined
+      : scope.sleep(2 * EARLY_MS)
+  }
+
+  prepare(topic: string): void {
+    this.feeds.prepare(topic)
+  }
+
+  update(topic: string): void {
+    this.feeds.update(topic)
+  }
+
+  /** Called when the directory has changed. @param topics default: all */
+  changed(topics?: readonly string[]): void {
+    if (this.#changed.size === 0 && !this.#hasAllChanged) this.#parts.addWork(() => this.#follow())
+    this.#hasAllChanged ||= !topics
+    for (const topic of topics ?? []) this.#changed.add(topic)
+  }
+
+  #serving(): void {
+    this.outboxes.serving()
+    this.changed()
+  }
+
+  #follow(): void {
+    const { directory, engine, remotePositions, scope } = this.#parts
+    const topics = this.#hasAllChanged
+      ? [...remotePositions.all.keys(), ...directory.names()]
+      : [...this.#changed]
+    this.#changed.clear()
+    this.#hasAllChanged = false
+    this.source.wakeAll()
+    if (scope.isClosed || !engine.isServing) return
+    for (const topic of topics) this.update(topic)
+    this.outboxes.tidy()
+    this.inbox.tidy()
+  }
+}

@@ -1,0 +1,92 @@
+import { MqError } from '../../../../base/errors.ts'
+import { STORE_COPIES } from '../../../../protocol/peer/copy-calls.ts'
+import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { QueueFollower } from '../../../../broker/topics/view/queue-watches.ts'
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import type { OutboxSlot } from '../types/other-groups.ts'
+import { readFrom } from '../records/stored-records.ts'
+import { copyMarkText } from './copy-mark.ts'
+import { CALL_MS, keepCopying, makeDurable } from './copying.ts'
+import type { GroupParts, OutboxTarget } from './group-parts.ts'
+
+/** Time after which copied records are deleted. A new leader sends the others again. */
+const TRIM_MS = 1000
+
+/** A private topic with the messages for the queues that one topic has on one other group. It sends one batch at a time. */
+export class Outbox implements QueueFollower {
+  readonly topic: Topic
+  readonly target: OutboxTarget
+  readonly #parts: GroupParts
+  readonly #view: QueueView
+  #next: number
+  #isRunning = false
+  #isStopped = false
+  #willTrim = false
+
+  constructor(parts: GroupParts, topic: Topic) {
+    const attribute = (name: keyof OutboxTarget): string => topic.config.attributes.get(name) ?? ''
+    this.#parts = parts
+    this.topic = topic
+    this.target = {
+      topic: attribute('topic'),
+      id: attribute('id'),
+      group: attribute('group'),
+      localId: attribute('localId'),
+    }
+    this.#view = parts.views.of(parts.store.queues.queue(topic.queues, 0), 'topic')
+    this.#next = this.#view.start
+    parts.access.watches.follow(this.#view.queue, this)
+    this.changed()
+  }
+
+  /** The messages that the target has not confirmed. */
+  get count(): number {
+    return this.#view.queue.nextOffset - this.#next
+  }
+
+  slotFor(queueId: number): OutboxSlot {
+    const offset = this.#parts.access.held.nextOffsetOf(this.#view.queue)
+    const mark = { outbox: idOf(this.topic), offset, queueId }
+    return { outbox: this.topic, systemProperties: copyMarkText(mark) }
+  }
+
+  changed(): void {
+    if (this.#isRunning) return
+    const hasWork = (): boolean => {
+      this.#isRunning = !this.#isStopped && this.#next < this.#view.end
+      return this.#isRunning
+    }
+    void keepCopying(this.#parts, this.target.group, hasWork, () => this.#send())
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#parts.access.watches.unfollow(this.#view.queue, this)
+  }
+
+  async #send(): Promise<void> {
+    const { directory, scope, starts } = this.#parts
+    // the store reports arrivals in the middle of its own work
+    await undefined
+    const { next, records } = await readFrom(this.#parts, this.#view, this.#next)
+    await makeDurable(this.#parts)
+    const { group, topic } = this.target
+    const shared = directory.find(topic)
+    // only a group that has lost the topic is replaced: otherwise both could store the batch
+    const to = shared?.ids.has(group) ? group : (shared?.writable[0]?.group ?? group)
+    const id = shared?.ids.get(to)
+    if (id === undefined || directory.isDeleted(this.target))
+      throw new MqError('topicNotExist', `topic ${topic} has no writable queue`)
+    if (next === this.#next)
+      throw new MqError('busy', `the outbox of topic ${topic} is not readable at present`)
+    await this.#parts.call(to, STORE_COPIES, { topic, id, outbox: idOf(this.topic), records }, CALL_MS)
+    this.#next = next
+    if (this.#willTrim) return
+    this.#willTrim = true
+    scope.after(TRIM_MS, () => {
+      this.#willTrim = false
+      if (!this.#isStopped) starts.raise(this.topic.name, new Map([[0, this.#next]]))
+    })
+  }
+}

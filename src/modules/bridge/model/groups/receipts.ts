@@ -1,0 +1,66 @@
+// How an inbox tells new records from those that it has stored.
+import { MqError } from '../../../../base/errors.ts'
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import { recordsIn } from '../../../../protocol/message/record-scan.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import { shuttingDown } from '../../../../broker/shutting-down.ts'
+import type { Receipt } from '../types/other-groups.ts'
+import { readFrom } from '../records/stored-records.ts'
+import { readCopyMark } from './copy-mark.ts'
+import type { GroupParts } from './group-parts.ts'
+
+export interface Copy {
+  /** In the batch. */
+  readonly at: number
+  readonly queueId: number
+}
+
+export function newCopies(
+  { access }: GroupParts,
+  records: Buffer,
+  { bornMs, next }: Receipt,
+  { config }: Topic,
+): Copy[] {
+  const copies: Copy[] = []
+  for (const record of recordsIn(records)) {
+    const mark = readCopyMark(access.reader, record)
+    if (!mark) throw new MqError('badBody', 'a record of the batch is not from an outbox')
+    // a promoted slave can lack the end of the outbox, and then gives its offsets to later messages
+    if (mark.offset >= next || record.bornTimestampMs > bornMs)
+      copies.push({ at: record.at, queueId: mark.queueId % Math.max(config.writeQueueNums, 1) })
+  }
+  return copies
+}
+
+/** Completes a receipt with the marks at its planned places. All records there must be readable. */
+export async function completed(
+  parts: GroupParts,
+  { queues }: Topic,
+  outbox: string,
+  receipt: Receipt,
+): Promise<Receipt> {
+  const { access, clock, scope, store, views } = parts
+  const slices = new WorkSlices(clock)
+  let [last, lastAt, bornMs] = [-1, -1, receipt.bornMs]
+  const note = (records: Buffer): void => {
+    for (const record of recordsIn(records)) {
+      const mark = readCopyMark(access.reader, record)
+      if (mark?.outbox !== outbox) continue
+      bornMs = Math.max(bornMs, record.bornTimestampMs)
+      // the last copy need not have the highest offset: see `newCopies`
+      if (record.physicalOffset > lastAt) [last, lastAt] = [mark.offset, record.physicalOffset]
+    }
+  }
+  for (const { end, from, queueId } of receipt.planned) {
+    const view = views.of(store.queues.queue(queues, queueId), 'all', 'uncommitted')
+    for (let offset = from; offset < Math.min(end, view.end); ) {
+      const { next, records } = await readFrom(parts, view, offset)
+      if (next === offset) throw new MqError('busy', `topic ${receipt.topic} is not readable at present`)
+      note(records)
+      offset = next
+      if (slices.isDue(1 + (records.length >>> 10))) await slices.pause()
+      if (scope.isClosed) throw shuttingDown()
+    }
+  }
+  return { ...receipt, next: last + 1 || receipt.next, bornMs, planned: [] }
+}

@@ -1,0 +1,84 @@
+import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { titleOf } from '../../../amqp/model/types/host-error.ts'
+import type { Table } from '../../../amqp/model/types/table.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import type { Delivery, Receiver, Subscription } from '../../../../broker/queues/model/receiver.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
+import { type TailReader, TopicTail } from '../topics/topic-tail.ts'
+import { filterOf, OFFSET_FIELD, startOf } from './stream-arguments.ts'
+
+/** A stream that this broker serves. */
+export interface Stream {
+  readonly queue: Queue
+  readonly topic: Topic
+  readonly consumers: Set<StreamConsumer>
+  readonly counts: { published: number; delivered: number; acked: number }
+}
+
+/** Reads a stream from an offset on. An outcome changes no message, so one `Delivery` serves for all. */
+export class StreamConsumer implements Subscription, TailReader, Delivery {
+  readonly isActive = true
+  readonly isRedelivered = false
+  readonly returnCount = 0
+  readonly #access: TopicAccess
+  readonly #stream: Stream
+  readonly #receiver: Receiver
+  readonly #filter: ((headers: Table) => boolean) | undefined
+  readonly #tail: TopicTail
+
+  /** @throws HostError preconditionFailed */
+  constructor(access: TopicAccess, stream: Stream, receiver: Receiver, table: Table) {
+    const { clock, store, views } = access.parts
+    const { queue, topic } = stream
+    const view = views.of(store.queues.queue(topic.queues, 0), 'topic')
+    const start = startOf(table, view, clock.nowMs(), titleOf('queue', queue.name, queue.shape.space))
+    this.#access = access
+    this.#stream = stream
+    this.#receiver = receiver
+    this.#filter = filterOf(table)
+    this.#tail = new TopicTail(access, { topic, queueId: 0, start }, this)
+    stream.consumers.add(this)
+  }
+
+  get credit(): number {
+    return this.#receiver.credit
+  }
+
+  take(record: RecordScan): void {
+    const { parts, reader } = this.#access
+    const { counts, queue } = this.#stream
+    const message =
+      reader.markOf(record) !== undefined ? reader.originalOf(record) : reader.convert(record, '', queue.name)
+    const format = parts.hosts.formats.of(message.format)
+    if (this.#filter && !this.#filter(format.headersOf(message))) return
+    format.putHeaders(message, { [OFFSET_FIELD]: record.queueOffset })
+    counts.delivered++
+    parts.engine.totals.delivered++
+    this.#receiver.deliver(message, this)
+  }
+
+  resume(): void {
+    this.#tail.changed()
+  }
+
+  cancel(): void {
+    this.#tail.stop()
+    this.#stream.consumers.delete(this)
+  }
+
+  /** Called when the stream or its topic was deleted. */
+  end(): void {
+    this.cancel()
+    this.#receiver.cancelled()
+  }
+
+  ack(): void {
+    this.#stream.counts.acked++
+    this.#access.parts.engine.totals.acked++
+  }
+
+  readonly release = (): void => undefined
+  readonly requeue = this.release
+  readonly reject = this.release
+}

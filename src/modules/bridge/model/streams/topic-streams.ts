@@ -1,0 +1,118 @@
+import type { ConsumerOptions } from '../../../amqp/model/types/clients.ts'
+import { HostError, titleOf, unmet } from '../../../amqp/model/types/host-error.ts'
+import type { Route, Streams } from '../../../amqp/model/types/host-extension.ts'
+import type { Table } from '../../../amqp/model/types/table.ts'
+import { declarationOf } from '../../../amqp/model/rules/queue-arguments.ts'
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import type { QueueStatus } from '../../../../broker/queues/model/queue-counts.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Receiver, Subscription } from '../../../../broker/queues/model/receiver.ts'
+import { ONLY_ORIGIN } from '../../../amqp/model/formats/record-headers.ts'
+import { privateStreamTopicOf, streamTopicOf } from '../topics/host-topics.ts'
+import type { TopicAccess } from '../topics/topic-access.ts'
+import { limitsOf } from './stream-arguments.ts'
+import { type Stream, StreamConsumer } from './stream-consumer.ts'
+
+const NO_COUNTS = { published: 0, delivered: 0, acked: 0 }
+
+/** Keeps the messages of each stream in a topic. */
+export class TopicStreams implements Streams {
+  readonly #access: TopicAccess
+  readonly #streams = new Map<Queue, Stream>()
+
+  constructor(access: TopicAccess) {
+    this.#access = access
+    access.parts.topics.followRemovals((topic) => {
+      for (const stream of this.#streams.values()) if (stream.topic === topic) this.#end(stream.queue)
+    })
+  }
+
+  configure(queue: Queue, settings: Table, isNew = false): Stream {
+    const topic = this.#access.hostTopics.put(this.#topicNameOf(queue, isNew), limitsOf(settings))
+    const stream = this.#streams.get(queue) ?? {
+      queue,
+      topic,
+      consumers: new Set(),
+      counts: { ...NO_COUNTS },
+    }
+    this.#streams.set(queue, stream)
+    return stream
+  }
+
+  subscribe(queue: Queue, receiver: Receiver, options: ConsumerOptions): Subscription {
+    const title = `stream ${titleOf('queue', queue.name, queue.shape.space)}`
+    if (options.prefetch === 0) throw unmet(`consumer prefetch count is not set for ${title}`)
+    if (!options.needsAck)
+      throw new HostError('notImplemented', `automatic acknowledgement not supported by ${title}`)
+    return new StreamConsumer(this.#access, this.#streamOf(queue), receiver, options.arguments)
+  }
+
+  statusOf(queue: Queue): QueueStatus {
+    const { store, views } = this.#access.parts
+    const stream = this.#streams.get(queue)
+    const stored = store.queues.existing(this.#topicNameOf(queue), 0)
+    return {
+      ready: stored ? stored.nextOffset - views.of(stored, 'topic').start : 0,
+      readyBytes: 0,
+      unacked: 0,
+      unackedBytes: 0,
+      deadLettersHeld: 0,
+      consumers: stream?.consumers.size ?? 0,
+      ...(stream?.counts ?? NO_COUNTS),
+    }
+  }
+
+  check(queue: Queue, message: QueueMessage): void {
+    this.#access.writer.check(this.#streamOf(queue).topic, message)
+  }
+
+  /** @returns as `RecordWriter.write` */
+  store(queue: Queue, { isAtomic, plain: message }: Route): number {
+    const { parts, writer } = this.#access
+    const { counts, topic } = this.#streamOf(queue)
+    const shown = topic.isSystem
+      ? ONLY_ORIGIN
+      : { ...writer.headersOf(message, message.key), needsOrigin: true }
+    const demand = writer.write(topic, message, shown, isAtomic)
+    counts.published++
+    parts.engine.totals.published++
+    return demand
+  }
+
+  /** Called for queues of all types. */
+  deleted(queue: Queue): void {
+    if (declarationOf(queue.shape).type !== 'stream') return
+    const name = this.#topicNameOf(queue)
+    this.#end(queue)
+    void this.#access.hostTopics.delete(name)
+  }
+
+  reset(): void {
+    for (const { consumers } of this.#streams.values()) for (const consumer of consumers) consumer.cancel()
+    this.#streams.clear()
+  }
+
+  /** A takeover configures the streams in the background, and an admin can delete a public topic. */
+  #streamOf(queue: Queue): Stream {
+    const { hosts } = this.#access.parts
+    return (
+      this.#streams.get(queue) ?? this.configure(queue, hosts.get(queue.shape.space).queues.settingsOf(queue))
+    )
+  }
+
+  #end(queue: Queue): void {
+    for (const consumer of this.#streams.get(queue)?.consumers ?? []) consumer.end()
+    this.#streams.delete(queue)
+  }
+
+  /** A stream keeps its topic when users come or go. The policy shows which one it has, because that is synced first. */
+  #topicNameOf(queue: Queue, isNew = false): string {
+    const known = this.#streams.get(queue)
+    if (known) return known.topic.name
+    const { policies, topics } = this.#access.parts
+    const exists = (topic: string): boolean => (policies.table.get(topic) ?? topics.get(topic)) !== undefined
+    const hidden = privateStreamTopicOf(queue.shape.space, queue.name)
+    const usual = streamTopicOf(queue.shape.space, queue.name)
+    return exists(hidden) || (topics.locksStreams() && (isNew || !exists(usual))) ? hidden : usual
+  }
+}

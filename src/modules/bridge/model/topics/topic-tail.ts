@@ -1,0 +1,169 @@
+import { MqError, messageOf } from '../../../../base/errors.ts'
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import { RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
+import { isReadable } from '../../../../protocol/model/permission.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { QueueFollower } from '../../../../broker/topics/view/queue-watches.ts'
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import type { BridgeParts } from '../types/bridge-parts.ts'
+import type { TopicAccess } from './topic-access.ts'
+
+const READ_COUNT_MAX = 1024
+const RETRY_MS = { busy: 20, failed: 1000 } as const
+
+export interface TailReader {
+  /** How many records it takes now. */
+  readonly credit: number
+  /** After an error, it gets the record again, unless the record itself is the cause. */
+  take(record: RecordScan): void
+  /** Called after a batch, in the same synchronous stretch. */
+  moved?(next: number): void
+}
+
+/** The offset of the first record, or a search for it. */
+export type TailStart = number | (() => Promise<number>)
+
+/** Passes the committed records of one queue of a topic to a reader, as they arrive. */
+export class TopicTail implements QueueFollower {
+  readonly #access: TopicAccess
+  readonly #topic: Topic
+  readonly #view: QueueView
+  readonly #reader: TailReader
+  readonly #slices: WorkSlices
+  readonly #record = new RecordScan()
+  #next: TailStart
+  #isRunning = false
+  #isStopped = false
+
+  constructor(
+    access: TopicAccess,
+    { queueId, start, topic }: { readonly topic: Topic; readonly queueId: number; readonly start: TailStart },
+    reader: TailReader,
+  ) {
+    const { clock, store, views } = access.parts
+    this.#access = access
+    this.#topic = topic
+    this.#view = views.of(store.queues.queue(topic.queues, queueId), 'topic')
+    this.#reader = reader
+    this.#slices = new WorkSlices(clock, READ_COUNT_MAX)
+    this.#next = start
+    access.watches.follow(this.#view.queue, this)
+    this.changed()
+  }
+
+  /** Also call this when the credit has risen. */
+  changed(): void {
+    if (!this.#isRunning) void this.#run()
+  }
+
+  stop(): void {
+    if (!this.#isStopped) this.#access.watches.unfollow(this.#view.queue, this)
+    this.#isStopped = true
+  }
+
+  get #isWanted(): boolean {
+    return (
+      !this.#isStopped &&
+      !this.#topic.isDeleted &&
+      !this.#access.parts.scope.isClosed &&
+      this.#reader.credit > 0
+    )
+  }
+
+  async #run(): Promise<void> {
+    const { scope } = this.#access.parts
+    this.#isRunning = true
+    for (await this.#slices.pause(); this.#isWanted; await this.#slices.pause()) {
+      try {
+        const [next, view] = [this.#next, this.#view]
+        if (typeof next !== 'number') this.#next = await next()
+        else if (!view.isReady) await Promise.all([view.whenReady(), scope.sleep(RETRY_MS.busy)])
+        else if (next < view.end && !view.loadRemote(next)) await this.#read(next)
+        else break
+      } catch (error) {
+        await this.#afterFailure(error)
+      }
+    }
+    this.#isRunning = false
+  }
+
+  async #afterFailure(error: unknown): Promise<void> {
+    const { log, scope } = this.#access.parts
+    const isBusy = error instanceof MqError && error.kind === 'busy' && typeof this.#next === 'number'
+    if (!isBusy && this.#isWanted)
+      log.warn(
+        { topic: this.#topic.name, error: messageOf(error) },
+        'could not pass on the messages of a topic; retrying',
+      )
+    await scope.sleep(isBusy ? RETRY_MS.busy : RETRY_MS.failed)
+  }
+
+  /** @returns a promise if the next read must wait */
+  #read(from: number): Promise<void> | undefined {
+    const { log, scope, views } = this.#access.parts
+    const { start } = this.#view
+    if (from < start) {
+      log.warn(
+        { topic: this.#topic.name, count: start - from },
+        'a topic has deleted messages before a queue or a stream consumer got them',
+      )
+      return void this.#moveTo(start)
+    }
+    const waitMs = readWaitMs(this.#access.parts, this.#topic)
+    if (waitMs > 0) return scope.sleep(waitMs)
+    const { ranges } = views
+    const countMax = Math.min(this.#reader.credit, READ_COUNT_MAX)
+    const loading = ranges.read(this.#view, { from, countMax, bytesMax: Number.POSITIVE_INFINITY })
+    if (loading) this.#next = Math.max(ranges.next, from)
+    else if (ranges.next <= from) return scope.sleep(RETRY_MS.failed)
+    else this.#pass(ranges.buffer.subarray(0, ranges.bytes), from, ranges.next)
+    return loading
+  }
+
+  #pass(records: Buffer, from: number, end: number): void {
+    let [next, count, bytes] = [from, 0, 0]
+    try {
+      for (const record of recordsIn(records, this.#record)) {
+        takeOrSkip(this.#access.parts, this.#reader, record)
+        next = record.queueOffset + 1
+        count++
+        bytes += record.bytes
+        if (!this.#isWanted || this.#slices.isDue()) return
+      }
+      next = end
+    } finally {
+      this.#access.parts.stats.fetchedWithoutGroup(this.#topic, count, bytes)
+      if (next > from) this.#moveTo(next)
+    }
+  }
+
+  #moveTo(next: number): void {
+    this.#next = next
+    if (!this.#isStopped) this.#reader.moved?.(next)
+  }
+}
+
+/** How long permissions or a quota keep the records in their topic. */
+export function readWaitMs(
+  { clock, quotas, settings }: BridgeParts,
+  { config, isSystem, name }: Topic,
+): number {
+  if (isSystem) return 0
+  if (!isReadable(config.perm & settings.brokerPermission)) return RETRY_MS.failed
+  return quotas.has('pull') ? quotas.waitMs('pull', { topic: name }, clock.monoMs()) : 0
+}
+
+/** A record that can never be taken must not block the others. */
+export function takeOrSkip({ log }: BridgeParts, reader: Pick<TailReader, 'take'>, record: RecordScan): void {
+  try {
+    reader.take(record)
+  } catch (error) {
+    if (!(error instanceof MqError) || (error.kind !== 'badRecord' && error.kind !== 'messageIllegal'))
+      throw error
+    const { queueId, queueOffset, topic } = record
+    log.error(
+      { topic, queueId, queueOffset, error: error.message },
+      'cannot pass on a message of a topic; skipping it',
+    )
+  }
+}

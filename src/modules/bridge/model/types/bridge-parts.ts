@@ -1,0 +1,68 @@
+import type { Clock, Logger } from '../../../../base/host.ts'
+import type { Scope } from '../../../../base/scope.ts'
+import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
+import type { MessageStore } from '../../../../store/message-store.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { VirtualHosts } from '../../../amqp/model/virtual-hosts.ts'
+import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
+import type { Quotas } from '../../../../broker/tables/quotas/quotas.ts'
+import type { Confirmations } from '../../../../broker/topics/replication/confirmations.ts'
+import type { StartOffsets } from '../../../../broker/retention/start-offsets.ts'
+import type { TopicPolicies } from '../../../../broker/retention/topic-policies.ts'
+import type { MessageSender } from '../../../../broker/send/message-sender.ts'
+import type { Sessions } from '../../../mqtt/model/sessions.ts'
+import type { QueueMappings } from '../../../../broker/topics/static/queue-mappings.ts'
+import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
+import type { QueueViews } from '../../../../broker/topics/view/queue-views.ts'
+
+/** The parts of a broker that the bridge uses. */
+export interface BridgeParts {
+  readonly settings: BrokerSettings
+  readonly clock: Clock
+  readonly log: Logger
+  readonly scope: Scope
+  readonly addWork: (callback: () => void) => void
+  readonly store: MessageStore
+  readonly arrivals: Arrivals
+  readonly topics: TopicTable
+  readonly mappings: QueueMappings
+  readonly policies: TopicPolicies
+  readonly starts: StartOffsets
+  readonly views: QueueViews
+  readonly sender: MessageSender
+  readonly quotas: Quotas
+  readonly confirmations: Confirmations
+  readonly stats: BrokerStats
+  /** See `Deletions`. */
+  readonly deletions: { deleteHostTopic(topic: string): Promise<void> | undefined }
+  readonly engine: QueueEngine
+  readonly hosts: VirtualHosts
+  readonly sessions: Sessions
+}
+
+/** What the NameServers say about the other brokers. */
+export interface TopicSpread {
+  /** Renews the result of `groupsOf`. It never rejects. */
+  lookUp(topic: string): Promise<void>
+  /** The names of the brokers with queues of the topic. */
+  groupsOf(topic: string): readonly string[]
+  /** Renews the result of `isPartlyRead`. Undefined if that is recent. It never rejects. */
+  prepare(name: string): Promise<void> | undefined
+  /** Whether one of them shares no catalogue with this broker. The name need not be that of a topic here. */
+  isPartlyRead(name: string): boolean
+  /** Reports that a subscriber of such a topic is refused. @returns the reason */
+  refuse(topic: string): string
+  /** Such topics that have or had subscribers. */
+  readonly partlyRead: readonly string[]
+}
+
+/** The kinds of the bridge's `Definitions`. */
+export const DefinitionKind = {
+  POSITION: 10,
+  BARRED_BINDING: 11,
+  REMOTE_POSITION: 12,
+  RECEIPT: 13,
+  TICKET: 14,
+  CANCELLED_SEND: 15,
+} as const

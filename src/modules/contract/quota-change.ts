@@ -1,0 +1,23 @@
+import type { Catalogue } from '../../broker/tables/catalogue/catalogue.ts'
+import { QUOTAS } from '../../protocol/catalogue/access-kinds.ts'
+import type { BrokerConfigPort } from './management.ts'
+
+export const QUOTAS_SETTING = 'quotas'
+
+/**
+ * Edits the setting `quotas` of all brokers in the catalogue, or else of this one.
+ * @throws MqError badSetting; as `Catalogue.change`
+ */
+export async function changeQuotas(
+  catalogue: Catalogue,
+  config: Pick<BrokerConfigPort, 'change' | 'checkQuotas' | 'properties'>,
+  edit: (rules: string) => string,
+): Promise<void> {
+  const own = config.properties()[QUOTAS_SETTING] ?? ''
+  if (!catalogue.isJoined) return void config.change(new Map([[QUOTAS_SETTING, edit(own)]]))
+  await catalogue.change((draft) => {
+    const text = edit(draft.get(QUOTAS, '')?.text ?? own).trim()
+    config.checkQuotas(text)
+    draft.set(QUOTAS, '', { text })
+  })
+}

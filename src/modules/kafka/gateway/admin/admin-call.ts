@@ -1,0 +1,82 @@
+// What the admin calls have in common.
+
+import type { Action } from '../../../../auth/policy.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { clusterAccess } from '../authorized-operations.ts'
+import type { KafkaCaller } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { array, int16, int32, nullable, string, struct } from '../codec/schema.ts'
+import { resultsOf } from '../item-results.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { type ErrorFields, Refusal } from '../refusal.ts'
+
+export const errorFields = { errorCode: int16, errorMessage: nullable(string) }
+export const topicPartitions = array(struct({ name: string, partitions: array(int32) }))
+
+/** A read. A follower asks the leader, so that a client sees its own changes. */
+export const QUESTION = {
+  role: 'any',
+  permissions: 'perItem',
+  audit: 'none',
+  prefersLeader: (): boolean => true,
+} as const
+export const CHANGE = { role: 'controller', permissions: 'perItem' } as const
+
+/** Kafka's Describe on the cluster. */
+export const DESCRIBING: readonly Action[] = ['Get', 'List']
+
+/** @throws Refusal unless the user may do one of these with the cluster */
+export function requireCluster(parts: GatewayParts, caller: KafkaCaller, anyOf: readonly Action[]): void {
+  const access = clusterAccess(parts, anyOf)
+  if (!caller.mayDo(access))
+    throw new Refusal(
+      ErrorCode.CLUSTER_AUTHORIZATION_FAILED,
+      `this call requires ${anyOf.join(' or ')} on Cluster:${access.resource.name}`,
+    )
+}
+
+/** @throws Refusal if a request has more items than its call handles */
+export function limitItems({ length }: readonly unknown[], countMax: number): void {
+  if (length > countMax)
+    throw new Refusal(ErrorCode.POLICY_VIOLATION, `a request may have ${countMax} items: send them in parts`)
+}
+
+/** Like `resultsOf`, for changes of users or policies. Replicas get all users at once, so that happens at the end. */
+export function changeAccounts<Item, Result>(
+  parts: GatewayParts,
+  items: readonly Item[],
+  change: (item: Item) => Result | Promise<Result>,
+): Promise<(Result | ErrorFields)[]> {
+  const copies = parts.server.accounts?.copies
+  const work = copies ? (item: Item): Result | Promise<Result> => copies.hold(() => change(item)) : change
+  return resultsOf<Item, Result>(parts, items, work).finally(() => copies?.release())
+}
+
+export function invalid(reason: string): Refusal {
+  return new Refusal(ErrorCode.INVALID_REQUEST, reason)
+}
+
+/** Gives the MqError of a step the code that Kafka has for it. */
+export function refusingWith(code: number, step: () => void): void {
+  try {
+    step()
+  } catch (error) {
+    throw error instanceof MqError ? new Refusal(code, error.message) : error
+  }
+}
+
+/** The result of an item that this broker has applied, but not all other servers. */
+interface Miss extends ErrorFields {
+  readonly isApplied: true
+}
+
+export function missOf(missed: readonly string[]): Miss | undefined {
+  if (missed.length === 0) return undefined
+  const errorMessage = `this broker has the change, but it has missed ${missed.join(', ').slice(0, 1000)}. Repeat the change. If your tool then skips it, undo it first`
+  return { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage, isApplied: true }
+}
+
+/** The outcome of an item for the audit log, which describes this broker. */
+export function localErrorOf(result: { readonly errorCode?: number | undefined } = {}): number | undefined {
+  return 'isApplied' in result ? ErrorCode.NONE : result.errorCode
+}

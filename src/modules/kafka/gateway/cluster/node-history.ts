@@ -1,0 +1,25 @@
+import type { Broker } from '../../../../broker/broker.ts'
+import type { Cluster } from '../../../../cluster/cluster.ts'
+import type { KafkaAddress, KafkaNode } from '../../../../protocol/model/kafka-nodes.ts'
+import { kafkaState } from '../../model/kafka-state.ts'
+import { MemberNodes } from './member-nodes.ts'
+import type { NodeSource } from './node-source.ts'
+import { ReplicaNodes } from './replica-nodes.ts'
+
+/** The brokers that a process has listed for Kafka clients. They stay listed when its broker changes the role. */
+export class NodeHistory {
+  readonly #heardMs = new Map<string, number>()
+  readonly #former = new Map<number, { node: KafkaNode; atMs: number }>()
+  readonly #sources = new WeakMap<Cluster, NodeSource>()
+
+  /** @param own the address of this broker for Kafka clients */
+  sourceOf(broker: Broker, cluster: Cluster, own: KafkaAddress): NodeSource {
+    const { history, host, settings } = broker
+    const { peers } = broker.feature(kafkaState)
+    const parts = { ...host, peers, cluster, history, own, heardMs: this.#heardMs, former: this.#former }
+    const source =
+      this.#sources.get(cluster) ?? (settings.isRaftMember ? new MemberNodes(parts) : new ReplicaNodes(parts))
+    this.#sources.set(cluster, source)
+    return source
+  }
+}

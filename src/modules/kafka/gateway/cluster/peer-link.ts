@@ -1,0 +1,54 @@
+import { type ErrorKind, errorKinds, MqError, messageOf } from '../../../../base/errors.ts'
+import type { GroupCalls } from '../../../../cluster/catalogue/group-calls.ts'
+import type { Cluster } from '../../../../cluster/cluster.ts'
+import { PeerRefusal } from '../../../../cluster/peer-calls.ts'
+import {
+  type CallFailure,
+  decodeGroupResult,
+  encodeGroupCall,
+  groupCallHandler,
+} from '../../../../protocol/peer/group-call.ts'
+import { Refusal } from '../refusal.ts'
+import type { Peers } from '../../model/peers.ts'
+
+export interface Wire extends Pick<Cluster, 'groupCallHandler'> {
+  readonly groups: Pick<GroupCalls, 'invokeAtLeader'> | undefined
+}
+
+/** Carries the calls of `Peers` to and from other brokers. */
+export function linkPeers(peers: Peers, wire: Wire, isServing: () => boolean): void {
+  peers.link = {
+    async call(group, kind, call, timeoutMs) {
+      if (!wire.groups) throw new MqError('busy', `this broker cannot reach the leader of ${group} yet`)
+      const body = await wire.groups
+        .invokeAtLeader(group, encodeGroupCall(kind, call, timeoutMs), timeoutMs)
+        .catch((cause) => {
+          const isUnhandled =
+            cause instanceof PeerRefusal || (cause instanceof MqError && cause.kind === 'busy')
+          throw new MqError(
+            isUnhandled ? 'busy' : 'timeout',
+            `a call to ${group} has failed: ${messageOf(cause)}`,
+            { cause },
+          )
+        })
+      return decodeGroupResult(kind, body, errorOf)
+    },
+  }
+  wire.groupCallHandler = groupCallHandler({
+    kindOf(code) {
+      if (isServing()) return peers.servedBy(code).kind
+      throw new MqError('busy', `this broker does not lead ${peers.own} in a Kafka cluster at present`)
+    },
+    handle: (kind, call, withinMs) => peers.call(peers.own, kind, call, withinMs),
+    failureOf: (error) => ({
+      message: messageOf(error),
+      code: error instanceof Refusal ? error.code : undefined,
+      kind: error instanceof MqError ? error.kind : undefined,
+    }),
+  })
+}
+
+function errorOf({ code, kind = '', message }: CallFailure): Error {
+  if (code !== undefined) return new Refusal(code, message)
+  return new MqError(Object.hasOwn(errorKinds, kind) ? (kind as ErrorKind) : 'internal', message)
+}

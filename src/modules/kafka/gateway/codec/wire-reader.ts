@@ -1,0 +1,107 @@
+import { MqError } from '../../../../base/errors.ts'
+import { keptBytes } from '../../../../base/own-memory.ts'
+
+/** Each item of an array becomes an object, so a request must not have millions of them. */
+export const ITEMS_MAX = 200_000
+
+/** Memory of its own costs a short field many times its size. In a request with more items, the copies share it. */
+const OWN_COPIES_MAX = 20_000
+
+const NONE = Buffer.alloc(0)
+
+/** Reads Kafka's primitive types, which are big-endian. All methods throw MqError badBody at the end of the data. */
+export class WireReader {
+  buffer: Buffer = NONE
+  at = 0
+  end = 0
+  /** Whether lengths are varints, and structures end with tagged fields. */
+  isFlexible = false
+  #itemsLeft = 0
+
+  begin(buffer: Buffer, at: number, end: number, isFlexible = false): this {
+    this.buffer = buffer
+    this.at = at
+    this.end = end
+    this.isFlexible = isFlexible
+    this.#itemsLeft = ITEMS_MAX
+    return this
+  }
+
+  /** @returns where these bytes begin */
+  skip(bytes: number): number {
+    const { at } = this
+    if (bytes > this.end - at) throw new MqError('badBody', 'the request ends within a field')
+    this.at = at + bytes
+    return at
+  }
+
+  int8(): number {
+    return this.buffer.readInt8(this.skip(1))
+  }
+
+  int16(): number {
+    return this.buffer.readInt16BE(this.skip(2))
+  }
+
+  int32(): number {
+    return this.buffer.readInt32BE(this.skip(4))
+  }
+
+  /** Values beyond 53 bits are rounded. */
+  int64(): number {
+    const at = this.skip(8)
+    return this.buffer.readInt32BE(at) * 2 ** 32 + this.buffer.readUInt32BE(at + 4)
+  }
+
+  uvarint(): number {
+    let value = 0
+    for (let scale = 1; scale <= 2 ** 28; scale *= 128) {
+      const byte = this.buffer[this.skip(1)] as number
+      value += (byte & 0x7f) * scale
+      if (byte < 0x80) return value
+    }
+    throw new MqError('badBody', 'a varint has more than five bytes')
+  }
+
+  /** The length of bytes or of an array. Negative for null. */
+  length(): number {
+    return this.isFlexible ? this.uvarint() - 1 : this.int32()
+  }
+
+  /** Like `length`, within the limit of items. */
+  count(): number {
+    const count = this.length()
+    if (count > 0) this.#itemsLeft -= count
+    if (this.#itemsLeft < 0) throw new MqError('badBody', `the request has more than ${ITEMS_MAX} items`)
+    return count
+  }
+
+  string(): string | null {
+    const length = this.isFlexible ? this.uvarint() - 1 : this.int16()
+    if (length < 0) return null
+    if (length > 0x7fff) throw new MqError('badBody', `a string has ${length} bytes, the maximum is 32767`)
+    return this.buffer.toString('utf8', this.skip(length), this.at)
+  }
+
+  /** Returns a view, not a copy. */
+  bytes(): Buffer | null {
+    const length = this.length()
+    return length < 0 ? null : this.buffer.subarray(this.skip(length), this.at)
+  }
+
+  copiedBytes(): Buffer | null {
+    const view = this.bytes()
+    if (!view) return null
+    if (view.length === 0) return NONE
+    return ITEMS_MAX - this.#itemsLeft > OWN_COPIES_MAX ? Buffer.from(view) : keptBytes(view)
+  }
+
+  /** No tagged field of a request changes what this broker does. */
+  skipTags(): void {
+    if (!this.isFlexible) return
+    for (let count = this.uvarint(); count > 0; count--) {
+      this.uvarint()
+      this.skip(this.uvarint())
+    }
+  }
+}

@@ -1,0 +1,171 @@
+import { CONSUMER } from '../groups/consumer-protocol.ts'
+import type { CoordinatedGroup } from '../groups/coordinated-group.ts'
+import type { Claim, CommitClaim, GroupError, Identity } from '../groups/group-requests.ts'
+import { storedTopicOf } from '../../model/names.ts'
+import { ClassicGuests } from './classic-guests.ts'
+import { type ConsumerMember, isClassic, NEVER, type Subscription } from './consumer-member.ts'
+import { areSame, NO_PARTITIONS, type Partitions, without } from './partition-sets.ts'
+import { type ConsumerGroupOwner, Reconciler, type SavedGroup } from './reconciler.ts'
+import type { Roster } from './roster.ts'
+
+/** Member epochs with a meaning of their own. A static member leaves with `AWAY` if it will return. */
+export const Epoch = { JOIN: 0, LEAVE: -1, AWAY: -2 } as const
+
+/** Memory for the target, the assignment and the holder of a partition. */
+const PARTITION_BYTES = 48
+
+export type BeatError =
+  | 'UNKNOWN_MEMBER_ID'
+  | 'FENCED_INSTANCE_ID'
+  | 'FENCED_MEMBER_EPOCH'
+  | 'UNRELEASED_INSTANCE_ID'
+
+export interface Beat extends Identity {
+  readonly epoch: number
+  readonly declared: Subscription
+  /** Undefined if unchanged. */
+  readonly owned: Partitions | undefined
+}
+
+/** One group in Kafka's consumer protocol. It has no clock: callers pass the time, and call `tick` at `deadlineMs`. */
+export class ConsumerGroup implements CoordinatedGroup {
+  readonly type = 'consumer'
+  readonly protocolType = CONSUMER
+  readonly reconciler: Reconciler
+  readonly members: Roster
+  readonly classic: ClassicGuests
+
+  /** @param saved members get a whole session from now on */
+  constructor(owner: ConsumerGroupOwner, nowMs: number, saved: SavedGroup) {
+    this.reconciler = new Reconciler(owner, nowMs, saved)
+    this.members = this.reconciler.members
+    this.classic = new ClassicGuests(this.reconciler)
+  }
+
+  get state(): 'Empty' | 'Assigning' | 'Reconciling' | 'Stable' {
+    const { epoch, targetEpoch } = this.reconciler
+    if (this.size === 0) return 'Empty'
+    if (targetEpoch < epoch) return 'Assigning'
+    const isDone = (member: ConsumerMember): boolean =>
+      this.reconciler.isAtTarget(member) && (member.epoch === epoch || isClassic(member))
+    return this.members.all.every(isDone) ? 'Stable' : 'Reconciling'
+  }
+
+  get generation(): number {
+    return this.reconciler.epoch
+  }
+
+  get size(): number {
+    return this.members.size
+  }
+
+  get bytes(): number {
+    return this.members.bytes + this.reconciler.partitionCount * PARTITION_BYTES
+  }
+
+  get deadlineMs(): number {
+    const { sessionMs } = this.reconciler.owner
+    return this.members.all.reduce(
+      (first, each) => Math.min(first, each.dueMs, sessionEndOf(each, sessionMs)),
+      NEVER,
+    )
+  }
+
+  /** Handles a heartbeat that does not leave. Its response has `assigned` until the member has confirmed that. */
+  heartbeat(beat: Beat, nowMs: number): ConsumerMember | BeatError {
+    const { reconciler } = this
+    const isJoin = beat.epoch === Epoch.JOIN
+    const member = isJoin ? this.#join(beat, nowMs) : this.#current(beat)
+    if (typeof member === 'string') return member
+    member.heardMs = nowMs
+    member.knownEpoch = beat.epoch
+    reconciler.update(member, beat.declared)
+    reconciler.review(nowMs)
+    if (isJoin) member.hasConfirmed = false
+    else if (beat.owned) member.hasConfirmed = areSame(beat.owned, member.assigned)
+    reconciler.advance(member, isJoin ? NO_PARTITIONS : beat.owned, nowMs)
+    reconciler.save()
+    return member
+  }
+
+  /** @param epoch `LEAVE` or `AWAY` */
+  leave(identity: Identity, epoch: number, nowMs: number): BeatError | 'NONE' {
+    const member = this.members.identify(identity)
+    if (typeof member === 'string') return member
+    member.heardMs = nowMs
+    if (epoch === Epoch.AWAY && member.declared.instanceId !== null) this.reconciler.setAway(member, nowMs)
+    else this.reconciler.remove(member, 'left')
+    this.reconciler.save()
+    return 'NONE'
+  }
+
+  /** Older producers do not name the member whose offsets a transaction has, so they always may commit. */
+  checkCommit(claim: CommitClaim, _nowMs: number, isTransactional: boolean): GroupError {
+    if (isTransactional && isAnonymous(claim)) return 'NONE'
+    const member = this.members.identify(claim)
+    if (typeof member === 'string') return member
+    if (!member.isAway && (claim.generation === member.epoch || this.#hasHeldSince(member, claim)))
+      return 'NONE'
+    return isTransactional || isClassic(member) ? 'ILLEGAL_GENERATION' : 'STALE_MEMBER_EPOCH'
+  }
+
+  checkFetch(claim: Claim): GroupError {
+    if (isAnonymous(claim)) return 'NONE'
+    const member = this.members.get(claim.memberId)
+    if (!member) return 'UNKNOWN_MEMBER_ID'
+    return claim.generation === member.epoch || isClassic(member) ? 'NONE' : 'STALE_MEMBER_EPOCH'
+  }
+
+  tick(nowMs: number): void {
+    const { reconciler } = this
+    const { sessionMs } = reconciler.owner
+    for (const member of this.members.all) {
+      if (sessionEndOf(member, sessionMs) <= nowMs) reconciler.remove(member, 'session timeout')
+      else if (member.dueMs <= nowMs) reconciler.remove(member, 'rebalance timeout')
+    }
+    reconciler.save()
+  }
+
+  #join(beat: Beat, nowMs: number): ConsumerMember | BeatError {
+    const { declared, memberId } = beat
+    const known = this.members.find(beat)
+    const namesake = this.members.get(memberId)
+    if (namesake && namesake !== known) return 'FENCED_INSTANCE_ID'
+    // a classic static member stops without a request
+    if (!known || known.isAway || isClassic(known))
+      return this.reconciler.add(memberId, declared, nowMs, known)
+    return namesake ?? 'UNRELEASED_INSTANCE_ID'
+  }
+
+  /** An older epoch is valid if only responses were lost. */
+  #current(beat: Beat): ConsumerMember | BeatError {
+    const { epoch, owned = NO_PARTITIONS } = beat
+    const member = this.members.identify(beat)
+    if (typeof member === 'string') return member
+    if (isClassic(member)) return 'UNKNOWN_MEMBER_ID'
+    if (member.isAway || epoch > member.epoch || epoch < member.knownEpoch) return 'FENCED_MEMBER_EPOCH'
+    const ownsOthers =
+      epoch < member.epoch && without(without(owned, member.assigned), member.revoking).size > 0
+    return ownsOthers ? 'FENCED_MEMBER_EPOCH' : member
+  }
+
+  /** A heartbeat can overtake a commit. That is harmless for partitions which the member has kept (KIP-1251). */
+  #hasHeldSince(member: ConsumerMember, { generation, topics }: CommitClaim): boolean {
+    if (generation > member.epoch || !topics) return false
+    return topics.every(({ name, partitions }) => {
+      const topicId = this.reconciler.owner.topicOf(storedTopicOf(name) ?? '')?.id ?? ''
+      return partitions.every(({ partition }) => {
+        const holder = this.members.holderOf(topicId, partition)
+        return holder?.member === member && holder.sinceEpoch <= generation
+      })
+    })
+  }
+}
+
+function isAnonymous({ generation, instanceId, memberId }: Claim): boolean {
+  return generation < 0 && memberId === '' && instanceId === null
+}
+
+function sessionEndOf({ declared, heardMs }: ConsumerMember, sessionMs: number): number {
+  return heardMs + (declared.sessionTimeoutMs || sessionMs)
+}

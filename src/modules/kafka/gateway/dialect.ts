@@ -1,0 +1,57 @@
+import { murmur2 } from '../../../protocol/bytes/murmur2.ts'
+import { PropertyName } from '../../../protocol/message/message-properties.ts'
+import type { Dialect, NameKind } from '../../../protocol/model/dialect.ts'
+import { kafkaNoteOf } from './kafka-setting-effects.ts'
+import { checkedKafkaSetting, KAFKA_SETTINGS } from '../../../protocol/model/kafka-settings.ts'
+import { meantGroupOf } from '../../../protocol/model/written-names.ts'
+import { contentOf, isIndexed, propertiesOfKey } from './dialect-records.ts'
+import { kafkaChecks } from './doctor-checks.ts'
+import { kafkaGroupOf, kafkaTopicOf, storedTopicOf } from '../model/names.ts'
+
+export const kafkaDialect: Dialect = {
+  name: 'kafka',
+  title: 'Kafka',
+  checks: kafkaChecks,
+  numbersPartitions: true,
+  names: { aliasOf, nameOf },
+  records: { contentOf, isIndexed, propertiesOfKey },
+  // that of Kafka's Java producer
+  partitioner: {
+    hashOf(message) {
+      const key = message.properties.get(PropertyName.KEYS) ?? contentOf(message)?.key
+      return key ? murmur2(Buffer.from(key)) : undefined
+    },
+    queueOf: (hash, queueCount) => (hash & 0x7fff_ffff) % queueCount,
+  },
+  topicSettings: {
+    prefix: 'kafka',
+    of: ({ kafka }) => kafka,
+    noteOf: kafkaNoteOf,
+    changes: {
+      names: [...KAFKA_SETTINGS.keys()],
+      // the common ones with an effect
+      usual: [
+        'cleanup.policy',
+        'retention.ms',
+        'delete.retention.ms',
+        'min.compaction.lag.ms',
+        'min.insync.replicas',
+        'max.message.bytes',
+        'message.timestamp.type',
+      ],
+      check: checkedKafkaSetting,
+      replacing: (kafka) => ({ kafka }),
+    },
+  },
+}
+
+function aliasOf(kind: NameKind, name: string): string | undefined {
+  const alias = kind === 'topic' ? storedTopicOf(name) : meantGroupOf(name)
+  return alias === name ? undefined : alias
+}
+
+function nameOf(kind: NameKind, alias: string): string | undefined {
+  // RocketMQ's own prefixes begin with %
+  if (alias.startsWith('%') || !/[%|]/.test(alias)) return undefined
+  return kind === 'topic' ? kafkaTopicOf(alias) : kafkaGroupOf(alias)
+}

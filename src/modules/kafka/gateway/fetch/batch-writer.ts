@@ -1,0 +1,301 @@
+import { hasAppendTimeAt, type TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
+import type { RangeReader } from '../../../../broker/topics/view/range-reader.ts'
+import { BATCH_MAGIC, BatchAt, BatchFlag } from '../../../../protocol/batch/batch-layout.ts'
+import { crc32c } from '../../../../protocol/batch/crc32c.ts'
+import { RecordContent } from '../../../../protocol/batch/record-content.ts'
+import { batchCompressionOf, recordBatchOf } from '../../../../protocol/batch/stored-batch.ts'
+import { int64At } from '../../../../protocol/bytes/big-endian.ts'
+import { ByteView, setInt64, viewOf } from '../../../../protocol/bytes/byte-view.ts'
+import { putVarint, varintBytes } from '../../../../protocol/bytes/varint.ts'
+import { ProducerMark } from '../../../../protocol/message/producer-mark.ts'
+import { RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { UNCOPIED_BYTES_MIN } from '../../../../transport/output.ts'
+import { timeOf } from '../records/record-time.ts'
+import type { BatchMemory } from './batch-memory.ts'
+
+/** A record that is further from the first one of its batch begins another. So all deltas have 32 bits. */
+const DELTA_MAX = 2 ** 30
+
+/**
+ * Key, value and headers of a control record, with their lengths:
+ *
+ *     key  version:int16  type:int16 (0 abort, 1 commit)      value  version:int16  coordinatorEpoch:int32
+ */
+const ABORT_CONTENT = Buffer.from([8, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0])
+const COMMIT_CONTENT = Buffer.from([8, 0, 0, 0, 1, 12, 0, 0, 0, 0, 0, 0, 0])
+
+/** The batches of one partition in a response. */
+export interface BatchTarget {
+  readonly policy: TopicPolicy
+  readonly pieces: Buffer[]
+  /** Size of all pieces. */
+  bytes: number
+  /** Offset after the last record. */
+  writtenEnd: number
+  /** Whether a record with this offset may be its next one. */
+  canContinueAt(offset: number): boolean
+  leaderEpochOf(offset: number, logOffset: number): number
+  /** Called for each batch of a transaction, also for its marker. */
+  noteTransactional?(producerId: number, offset: number): void
+}
+
+/** Limits of one call of `write`. */
+export interface BatchLimits {
+  readonly bytesMax: number
+  /** Applies instead while no record is written. */
+  readonly firstBytesMax: number
+  /** Whether the client can read such a batch. */
+  readonly allowsZstd: boolean
+}
+
+/** The fields of a batch that are not computed from its bytes. */
+class BatchHeader {
+  baseOffset = 0
+  leaderEpoch = -1
+  lastOffsetDelta = 0
+  attributes = 0
+  baseMs = -1
+  maxMs = -1
+  producerId = -1
+  producerEpoch = -1
+  baseSequence = -1
+  count = 0
+
+  /** Completes the batch in `[at, end)`. */
+  put(buffer: Buffer, view: DataView, at: number, end: number): void {
+    setInt64(view, at + BatchAt.BASE_OFFSET, this.baseOffset)
+    view.setInt32(at + BatchAt.LENGTH, end - at - BatchAt.LEADER_EPOCH)
+    view.setInt32(at + BatchAt.LEADER_EPOCH, this.leaderEpoch)
+    view.setInt8(at + BatchAt.MAGIC, BATCH_MAGIC)
+    view.setInt16(at + BatchAt.ATTRIBUTES, this.attributes)
+    view.setInt32(at + BatchAt.LAST_OFFSET_DELTA, this.lastOffsetDelta)
+    setInt64(view, at + BatchAt.BASE_TIME, this.baseMs)
+    setInt64(view, at + BatchAt.MAX_TIME, this.maxMs)
+    setInt64(view, at + BatchAt.PRODUCER_ID, this.producerId)
+    view.setInt16(at + BatchAt.PRODUCER_EPOCH, this.producerEpoch)
+    view.setInt32(at + BatchAt.BASE_SEQUENCE, this.baseSequence)
+    view.setInt32(at + BatchAt.COUNT, this.count)
+    view.setUint32(at + BatchAt.CRC, crc32c(buffer, at + BatchAt.ATTRIBUTES, end))
+  }
+}
+
+/** Returns an empty batch that moves a consumer to this offset. Kafka's compaction leaves such batches too. */
+export function emptyBatchBefore(offset: number, leaderEpoch: number): Buffer {
+  const batch = Buffer.allocUnsafe(BatchAt.RECORDS)
+  const header = new BatchHeader()
+  header.baseOffset = offset - 1
+  header.leaderEpoch = leaderEpoch
+  header.put(batch, viewOf(batch), 0, batch.length)
+  return batch
+}
+
+/**
+ * Writes stored records as batches. A whole batch is copied. Consecutive single messages of one producer become a batch
+ * without compression. One instance is reused, and creates no object for a message.
+ */
+export class BatchWriter {
+  /** Number of records of the last `write`, without the markers of transactions. */
+  count = 0
+  /** Size of the messages that it has written, as they are stored. */
+  takenBytes = 0
+  /** Size of the last record if that was a whole batch; otherwise 0. */
+  wholeBytes = 0
+  /** Whether it has stopped before a batch that the client can get only as single messages. */
+  needsSingles = false
+  readonly #scan = new RecordScan()
+  readonly #mark = new ProducerMark()
+  readonly #content = new RecordContent()
+  readonly #view = new ByteView()
+  /** Of the batch that is being written. Its `count` is 0 if there is none. */
+  readonly #header = new BatchHeader()
+  /** Of a batch that would begin with the present record. */
+  readonly #own = new BatchHeader()
+  /** Set if the present record is a marker. */
+  #control: Buffer | undefined
+  #batchAt = 0
+  #pieceAt = 0
+  /** What the limits allow for the next record, and the memory that all further ones may need. */
+  #allowedBytes = 0
+  #expectedBytes = 0
+
+  /** Adds messages to `target`, until one does not fit into the limits, or cannot follow its records. */
+  write(records: RangeReader, target: BatchTarget, memory: BatchMemory, limits: BatchLimits): void {
+    const scan = this.#scan
+    const { policy } = target
+    let leftBytes = limits.bytesMax
+    this.count = 0
+    this.wholeBytes = 0
+    this.needsSingles = false
+    this.#header.count = 0
+    this.#pieceAt = memory.at
+    for (this.takenBytes = 0; this.takenBytes < records.bytes; this.takenBytes += scan.bytes) {
+      records.scanNext(scan)
+      if (!target.canContinueAt(scan.queueOffset)) break
+      this.#allowedBytes = this.takenBytes === 0 ? limits.firstBytesMax : leftBytes
+      // most records are smaller than their messages
+      this.#expectedBytes = Math.min(records.bytes - this.takenBytes, limits.bytesMax)
+      const bytes = scan.isBatch
+        ? this.#addWhole(target, memory, limits)
+        : this.#addMessage(target, memory, policy)
+      if (bytes === 0) break
+      leftBytes -= bytes
+      this.wholeBytes = scan.isBatch ? bytes : 0
+      target.writtenEnd = scan.queueOffset + scan.count
+    }
+    this.#endBatch(memory)
+    this.#endPiece(target, memory)
+  }
+
+  /**
+   * As in Kafka, clients skip the records before their offset. The CRC does not cover the two fields that are set.
+   * @returns the written size; 0 if it is left out
+   */
+  #addWhole(target: BatchTarget, memory: BatchMemory, { allowsZstd }: BatchLimits): number {
+    const scan = this.#scan
+    const { count, queueOffset } = scan
+    const batch = recordBatchOf(scan)
+    if (!batch || (!allowsZstd && batchCompressionOf(batch) === 'zstd')) {
+      this.needsSingles = true
+      return 0
+    }
+    const bytes = batch.length
+    if (bytes > this.#allowedBytes) return 0
+    this.#endBatch(memory)
+    // a large read stays in one piece, which is sent without another copy
+    const isLarge = this.takenBytes === 0 && this.#expectedBytes >= UNCOPIED_BYTES_MIN
+    this.#makeRoom(target, memory, isLarge ? Math.max(bytes, this.#expectedBytes) : bytes)
+    const { at, buffer } = memory
+    const view = this.#view.of(buffer)
+    buffer.set(batch, at)
+    memory.at += bytes
+    setInt64(view, at + BatchAt.BASE_OFFSET, queueOffset)
+    view.setInt32(
+      at + BatchAt.LEADER_EPOCH,
+      target.leaderEpochOf(queueOffset + count - 1, scan.physicalOffset),
+    )
+    if ((view.getInt16(at + BatchAt.ATTRIBUTES) & BatchFlag.TRANSACTIONAL) !== 0)
+      target.noteTransactional?.(int64At(buffer, at + BatchAt.PRODUCER_ID), queueOffset)
+    this.count += Math.min(view.getInt32(at + BatchAt.COUNT), queueOffset + count - target.writtenEnd)
+    return bytes
+  }
+
+  /** @returns as `#addWhole` */
+  #addMessage(target: BatchTarget, memory: BatchMemory, policy: TopicPolicy): number {
+    const contentBytes = this.#read(policy)
+    this.#own.leaderEpoch = target.leaderEpochOf(this.#scan.queueOffset, this.#scan.physicalOffset)
+    const joinedBytes = this.#joinedBytes(contentBytes)
+    const isJoining = joinedBytes > 0 && memory.has(joinedBytes)
+    const bytes = isJoining ? joinedBytes : BatchAt.RECORDS + recordBytes(contentBytes, 0, 0)
+    if (bytes > this.#allowedBytes) return 0
+    if (!isJoining) {
+      this.#endBatch(memory)
+      this.#makeRoom(target, memory, bytes)
+      this.#beginBatch(target, memory)
+    }
+    this.#putRecord(memory, contentBytes)
+    return bytes
+  }
+
+  /** Reads the present message. @returns the size of its key, value and headers */
+  #read(policy: TopicPolicy): number {
+    const own = this.#own
+    const scan = this.#scan
+    const mark = this.#mark
+    const contentBytes = this.#content.read(scan)
+    own.baseOffset = scan.queueOffset
+    own.baseMs = timeOf(scan, policy)
+    own.attributes = hasAppendTimeAt(policy, scan.queueId, scan.queueOffset) ? BatchFlag.APPEND_TIME : 0
+    const isMarked = mark.read(this.#content.properties)
+    own.producerId = isMarked ? mark.producerId : -1
+    own.producerEpoch = isMarked ? mark.epoch : -1
+    own.baseSequence = isMarked && !mark.isMarker ? mark.sequence : -1
+    if (isMarked && mark.kind !== 'plain') own.attributes |= BatchFlag.TRANSACTIONAL
+    this.#control = undefined
+    if (!isMarked || !mark.isMarker) return contentBytes
+    own.attributes |= BatchFlag.CONTROL
+    this.#control = mark.kind === 'commit' ? COMMIT_CONTENT : ABORT_CONTENT
+    return this.#control.length
+  }
+
+  /** Returns the size of the present record in the open batch; 0 if it needs another batch. */
+  #joinedBytes(contentBytes: number): number {
+    const header = this.#header
+    const own = this.#own
+    if (header.count === 0 || this.#control || own.attributes !== header.attributes) return 0
+    if (own.producerId !== header.producerId || own.producerEpoch !== header.producerEpoch) return 0
+    if (own.leaderEpoch !== header.leaderEpoch) return 0
+    const offsetDelta = own.baseOffset - header.baseOffset
+    const timeDelta = own.baseMs - header.baseMs
+    // clients compute the sequence of a record from its offset, and take its append time from the batch
+    if (own.producerId >= 0 && own.baseSequence !== header.baseSequence + offsetDelta) return 0
+    const timeDeltaMax = (own.attributes & BatchFlag.APPEND_TIME) === 0 ? DELTA_MAX : 0
+    if (offsetDelta > DELTA_MAX || Math.abs(timeDelta) > timeDeltaMax) return 0
+    return recordBytes(contentBytes, timeDelta, offsetDelta)
+  }
+
+  #beginBatch(target: BatchTarget, memory: BatchMemory): void {
+    const header = this.#header
+    const own = this.#own
+    header.baseOffset = own.baseOffset
+    header.leaderEpoch = own.leaderEpoch
+    header.attributes = own.attributes
+    header.baseMs = own.baseMs
+    header.maxMs = own.baseMs
+    header.producerId = own.producerId
+    header.producerEpoch = own.producerEpoch
+    header.baseSequence = own.baseSequence
+    if ((own.attributes & BatchFlag.TRANSACTIONAL) !== 0)
+      target.noteTransactional?.(own.producerId, own.baseOffset)
+    this.#batchAt = memory.at
+    memory.at += BatchAt.RECORDS
+  }
+
+  #putRecord(memory: BatchMemory, contentBytes: number): void {
+    const header = this.#header
+    const { baseMs: timeMs, baseOffset: offset } = this.#own
+    const { buffer } = memory
+    const timeDelta = timeMs - header.baseMs
+    const offsetDelta = offset - header.baseOffset
+    let at = putVarint(buffer, memory.at, lengthOf(contentBytes, timeDelta, offsetDelta))
+    buffer[at++] = 0
+    at = putVarint(buffer, putVarint(buffer, at, timeDelta), offsetDelta)
+    if (this.#control) memory.at = at + this.#control.copy(buffer, at)
+    else {
+      memory.at = this.#content.put(buffer, at)
+      this.count++
+    }
+    header.count++
+    header.lastOffsetDelta = offsetDelta
+    if (timeMs > header.maxMs) header.maxMs = timeMs
+  }
+
+  #endBatch({ at, buffer }: BatchMemory): void {
+    if (this.#header.count === 0) return
+    this.#header.put(buffer, this.#view.of(buffer), this.#batchAt, at)
+    this.#header.count = 0
+  }
+
+  /** Begins another piece if the present one has no room for `bytes`. */
+  #makeRoom(target: BatchTarget, memory: BatchMemory, bytes: number): void {
+    if (memory.has(bytes)) return
+    this.#endPiece(target, memory)
+    memory.renew(Math.max(bytes, this.#expectedBytes))
+    this.#pieceAt = 0
+  }
+
+  #endPiece(target: BatchTarget, { at, buffer }: BatchMemory): void {
+    if (at === this.#pieceAt) return
+    target.pieces.push(buffer.subarray(this.#pieceAt, at))
+    target.bytes += at - this.#pieceAt
+  }
+}
+
+/** The field `length` of a record. */
+function lengthOf(contentBytes: number, timeDelta: number, offsetDelta: number): number {
+  return 1 + varintBytes(timeDelta) + varintBytes(offsetDelta) + contentBytes
+}
+
+function recordBytes(contentBytes: number, timeDelta: number, offsetDelta: number): number {
+  const length = lengthOf(contentBytes, timeDelta, offsetDelta)
+  return varintBytes(length) + length
+}

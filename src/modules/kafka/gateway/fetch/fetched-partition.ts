@@ -1,0 +1,140 @@
+import type { Broker } from '../../../../broker/broker.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
+import type { AbortedRange } from '../../../../broker/topics/producers/aborted-ranges.ts'
+import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
+import type { ConsumeQueue, QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { Draft } from '../codec/schema.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
+import { type BatchTarget, emptyBatchBefore } from './batch-writer.ts'
+import type { PartitionResponse } from './fetch-api.ts'
+import { epochAt } from './leader-epochs.ts'
+import { READ_COMMITTED } from './readable.ts'
+
+type Aborted = NonNullable<PartitionResponse['abortedTransactions']>[number]
+
+/** A topic of a fetch. */
+export interface FetchedTopic {
+  readonly topic: Topic
+  readonly partitions: KafkaTopic
+  /** Of the client's group, if that is known. */
+  readonly offsets: GroupTopicState | undefined
+}
+
+/** What a fetch requests from one partition, and what it has read so far. */
+export class FetchedPartition implements BatchTarget {
+  readonly of: FetchedTopic
+  readonly view: QueueView
+  readonly queue: ConsumeQueue
+  readonly from: number
+  readonly bytesMax: number
+  readonly pieces: Buffer[] = []
+  bytes = 0
+  /** Offset after the last record in `pieces`. */
+  writtenEnd: number
+  /** Offset of the next read. It is beyond `writtenEnd` if the offsets between them have no record. */
+  next: number
+  /** Whether its next record must wait for another response. */
+  isFull = false
+  errorCode: number = ErrorCode.NONE
+  /** Offset of the first transactional record in `pieces`, by producer id. */
+  #firstOffsets: Map<number, number> | undefined
+  /** By the offset of the marker. They are noted at each read: the broker forgets them when it drops their records. */
+  #abortedRanges: Map<number, AbortedRange> | undefined
+  readonly #broker: Broker
+  /** Leader epoch of the offset before `next`, if that has no record. */
+  #skippedEpoch = -1
+
+  constructor(
+    broker: Broker,
+    of: FetchedTopic,
+    view: QueueView,
+    wanted: { fetchOffset: number; partitionMaxBytes: number },
+  ) {
+    this.#broker = broker
+    this.of = of
+    this.view = view
+    this.queue = view.queue
+    this.from = wanted.fetchOffset
+    this.writtenEnd = wanted.fetchOffset
+    this.next = wanted.fetchOffset
+    this.bytesMax = wanted.partitionMaxBytes
+  }
+
+  /** It can change while the fetch waits. */
+  get policy(): TopicPolicy {
+    return this.#broker.policies.of(this.of.topic.name)
+  }
+
+  /** A gap may have been an abort marker. Without it, clients would drop the producer's later records. */
+  canContinueAt(offset: number): boolean {
+    // only the first batch may begin earlier. Compaction can change the bounds of batches between two reads
+    if (offset < this.writtenEnd) return this.writtenEnd === this.from
+    return offset === this.writtenEnd || this.#firstOffsets === undefined
+  }
+
+  leaderEpochOf(offset: number, logOffset: number): number {
+    return epochAt(this.#broker, this.view, offset, logOffset)
+  }
+
+  /** @throws the disk's error */
+  continueAt(next: number): void {
+    if (next > this.writtenEnd) this.#skippedEpoch = epochAt(this.#broker, this.view, next - 1)
+    if (this.#firstOffsets)
+      for (const range of this.#broker.producers.abortedIn(this.queue, this.next, this.writtenEnd)) {
+        this.#abortedRanges ??= new Map()
+        this.#abortedRanges.set(range.markerOffset, range)
+      }
+    this.next = next
+  }
+
+  noteTransactional(producerId: number, offset: number): void {
+    // the gaps of dropped markers must not end the response
+    if (offset < this.queue.decidedEnd) return
+    this.#firstOffsets ??= new Map()
+    if (!this.#firstOffsets.has(producerId)) this.#firstOffsets.set(producerId, offset)
+  }
+
+  /** Sets `errorCode` if the partition or the offset is gone. Records that it has already are still sent. */
+  check(): void {
+    const { next, queue } = this
+    if (this.of.topic.isDeleted) this.errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    // up to `nextOffset` it is not out of range: a new leader may not have confirmed these records yet
+    else if (next >= this.view.start && next <= queue.nextOffset) return
+    else if (this.bytes > 0) this.isFull = true
+    else this.errorCode = ErrorCode.OFFSET_OUT_OF_RANGE
+  }
+
+  response(isolationLevel: number): Draft<PartitionResponse> {
+    const { errorCode, from, next, pieces, queue } = this
+    const partition = this.of.partitions.partitionOf(queue.queueId)
+    if (errorCode !== ErrorCode.NONE) return { partition, errorCode }
+    const isCommitted = isolationLevel === READ_COMMITTED
+    return {
+      partition,
+      highWatermark: queue.maxOffset,
+      lastStableOffset: this.view.stableEnd,
+      logStartOffset: this.view.start,
+      abortedTransactions: isCommitted ? this.#aborted() : null,
+      // otherwise the client would ask for the offsets without records again and again
+      records:
+        next > Math.max(from, this.writtenEnd)
+          ? [...pieces, emptyBatchBefore(next, this.#skippedEpoch)]
+          : pieces,
+    }
+  }
+
+  #aborted(): Aborted[] {
+    const firstOffsets = this.#firstOffsets
+    if (!firstOffsets) return []
+    const firstOf = (producerId: number): number => firstOffsets.get(producerId) ?? Number.POSITIVE_INFINITY
+    // kafkajs takes one entry from the list for each record, so they must be in the order of these records
+    const placeOf = ({ firstOffset, producerId }: Aborted): number =>
+      Math.max(firstOffset, firstOf(producerId))
+    const all = [...(this.#abortedRanges?.values() ?? [])]
+    // the marker of an earlier one is deleted or damaged, so clients would take the next transaction for a part of it
+    const present = all.filter(({ markerOffset, producerId }) => markerOffset >= firstOf(producerId))
+    return present.sort((a, b) => placeOf(a) - placeOf(b))
+  }
+}

@@ -1,0 +1,229 @@
+import type { Random } from '../../../../base/host.ts'
+import { NotLoaded } from '../../../../base/not-loaded.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { copyFilterOf } from '../../../../broker/topics/retries/copy-filter.ts'
+import { SMALL_ITEM_BYTES } from '../../../../transport/memory-budget.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { KafkaConnection } from '../kafka-connection.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { BatchMemory } from './batch-memory.ts'
+import type { BatchWriter } from './batch-writer.ts'
+import type { FetchRequest } from './fetch-api.ts'
+import type { FetchedPartition, FetchedTopic } from './fetched-partition.ts'
+import { unreadableCode } from './readable.ts'
+
+/** A response ends at this size, whatever the client allows. Its last record may exceed it. */
+export const RESPONSE_BYTES_MAX = 4 * 1024 * 1024
+
+/** A smaller read would cost more than its records. */
+const READ_BYTES_MIN = 16 * 1024
+
+/** A partition's turn has room for so many whole batches. Large pieces are sent without a second copy. */
+const TURN_BATCHES = 12
+
+/** While there are quotas, a read has at most as many messages as a pull of RocketMQ's clients. */
+export const QUOTA_COUNT_MAX = 32
+
+/** Clients that use an older version of Fetch do not know zstd. */
+const ZSTD_VERSION_MIN = 10
+
+/** What all fetches of a gateway share. */
+export interface GatheringParts extends GatewayParts {
+  readonly writer: BatchWriter
+  readonly random: Random
+}
+
+/** Reads the partitions of one fetch into batches, within the limits of the client, the memory and the quotas. */
+export class Gathering {
+  /** Size of all batches. */
+  bytes = 0
+  /** Whether waiting would not add anything to the response: a limit is reached, or a partition has an error. */
+  isComplete = false
+  readonly #parts: GatheringParts
+  readonly #connection: KafkaConnection
+  readonly #request: FetchRequest
+  readonly #memory: BatchMemory
+  readonly #slices: WorkSlices
+  readonly #allowsZstd: boolean
+  /** The partitions with a batch that the client cannot read as it is stored. */
+  #unpacked: Set<FetchedPartition> | undefined
+  /** Size of the messages that were read, but did not fit. */
+  #wastedBytes = 0
+  /** Size of the last whole batch that was read. */
+  #wholeBytes = 0
+
+  constructor(parts: GatheringParts, connection: KafkaConnection, request: FetchRequest, version: number) {
+    this.#allowsZstd = version >= ZSTD_VERSION_MIN
+    this.#parts = parts
+    this.#connection = connection
+    this.#request = request
+    this.#memory = new BatchMemory(connection.output)
+    this.#slices = new WorkSlices(parts.broker.host.clock, Number.POSITIVE_INFINITY)
+  }
+
+  /** Whether a partition has offsets to read. A quota may hold them back. */
+  hasMore({ errorCode, isFull, next, queue, view }: FetchedPartition): boolean {
+    if (isFull || errorCode !== ErrorCode.NONE || next >= queue.maxOffset) return false
+    return next < view.end && !view.awaitsRemote(next)
+  }
+
+  /** Returns the time until the quotas allow to read a topic; 0 if they do now. */
+  quotaWaitMs({ offsets, topic }: FetchedTopic): number {
+    const { caller } = this.#connection
+    if (!caller.isLimited('pull')) return 0
+    return caller.quotaWaitMs('pull', [{ topic: topic.name, group: offsets?.group }])
+  }
+
+  /**
+   * Reads what these partitions have now. Clients change the order of their partitions, so that each gets a
+   * part of a response that reaches their limit. They do not know the limits of the broker. If those are lower,
+   * the partitions take turns here, and a random one begins.
+   */
+  async read(partitions: readonly FetchedPartition[]): Promise<void> {
+    const isTakingTurns = this.#request.maxBytes > this.#bytesMax()
+    let open = isTakingTurns ? this.#rotated(partitions) : partitions
+    if (this.#connection.room?.isTight && open[0]) await this.#room(open[0])
+    while (open.length > 0) {
+      const shareBytes = (this.#bytesMax() - this.bytes) / (isTakingTurns ? open.length : 1)
+      for (const partition of open) {
+        if (this.#isAtLimit()) return
+        await this.#readPart(partition, shareBytes)
+        while (!isTakingTurns && this.#mayRead(partition) && !this.#isAtLimit())
+          await this.#readPart(partition, shareBytes)
+      }
+      open = open.filter((partition) => this.#mayRead(partition))
+    }
+  }
+
+  /** Called when the response is encoded. */
+  release(): void {
+    this.#memory.release()
+  }
+
+  #bytesMax(): number {
+    return this.#connection.room?.isTight ? SMALL_ITEM_BYTES : RESPONSE_BYTES_MAX
+  }
+
+  #mayRead(partition: FetchedPartition): boolean {
+    return this.hasMore(partition) && this.quotaWaitMs(partition.of) === 0
+  }
+
+  #isAtLimit(): boolean {
+    const { bytes } = this
+    const isReached =
+      bytes > 0 && (bytes >= this.#request.maxBytes || bytes + this.#wastedBytes >= this.#bytesMax())
+    if (!isReached && !this.#connection.isClosed) return false
+    this.isComplete = true
+    return true
+  }
+
+  #rotated(partitions: readonly FetchedPartition[]): readonly FetchedPartition[] {
+    if (partitions.length < 2) return partitions
+    const first = this.#parts.random.u32() % partitions.length
+    return [...partitions.slice(first), ...partitions.slice(0, first)]
+  }
+
+  /** Waits until the connection may have memory for the next record. A closed one never may. */
+  #room({ next, queue }: FetchedPartition): Promise<void> | undefined {
+    if (this.bytes > 0) return undefined
+    const bytes = queue.roughEntry(next)?.bytes ?? 0
+    return new Promise((resolve) => {
+      if (!this.#connection.room?.defers(bytes, resolve)) resolve()
+    })
+  }
+
+  /** Reads once, or loads what the next read needs. */
+  async #readPart(partition: FetchedPartition, shareBytes: number): Promise<void> {
+    const { broker } = this.#parts
+    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    try {
+      for (partition.check(); this.#mayRead(partition); partition.check()) {
+        if (partition.view.loadRemote(partition.next)) break
+        const loading = this.#readNow(partition, shareBytes)
+        if (!loading) break
+        const beganMs = broker.host.clock.monoMs()
+        await loading
+        const loadMs = Math.round(broker.host.clock.monoMs() - beganMs)
+        broker.counters.loadMsMax = Math.max(broker.counters.loadMsMax, loadMs)
+      }
+    } catch (error) {
+      await this.#failed(partition, error)
+    }
+    if (partition.isFull || partition.errorCode !== ErrorCode.NONE) this.isComplete = true
+  }
+
+  async #failed(partition: FetchedPartition, error: unknown): Promise<void> {
+    const { bytes, of, queue } = partition
+    // the epoch of a gap can need the record after it
+    const failure = error instanceof NotLoaded ? bytes === 0 && (await error.loaded) : { error }
+    const errorCode = failure && unreadableCode(this.#parts, of.topic, queue.queueId, failure.error)
+    if (errorCode && bytes === 0) partition.errorCode = errorCode
+    else partition.isFull = true
+  }
+
+  /** @returns a promise if the records are not in memory */
+  #readNow(partition: FetchedPartition, shareBytes: number): Promise<void> | undefined {
+    const { broker, writer } = this.#parts
+    const { quotas } = broker
+    const { ranges } = broker.views
+    const { maxBytes } = this.#request
+    const { bytes: bytesBefore, view } = partition
+    const allowedBytes = Math.min(partition.bytesMax - bytesBefore, maxBytes - this.bytes)
+    const leftBytes = Math.min(allowedBytes, this.#bytesMax() - this.bytes)
+    const turnBytes = Math.max(shareBytes, TURN_BATCHES * this.#wholeBytes)
+    const filter = copyFilterOf(broker.retryOwners, this.#connection.caller, {
+      topic: view.queue.topic,
+      use: 'consume',
+    })
+    const loading = ranges.locate(view, {
+      from: partition.next,
+      bytesMax: Math.max(Math.min(leftBytes, turnBytes), READ_BYTES_MIN),
+      countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
+      filter,
+      isWhole: !filter && !this.#unpacked?.has(partition),
+    })
+    if (loading) {
+      const { next } = ranges
+      return loading.then(() => partition.continueAt(next))
+    }
+    writer.write(ranges, partition, this.#memory, {
+      bytesMax: leftBytes,
+      // a consumer must get past a record that is larger than its limits
+      firstBytesMax: this.bytes === 0 ? Number.POSITIVE_INFINITY : allowedBytes,
+      allowsZstd: this.#allowsZstd,
+    })
+    this.bytes += partition.bytes - bytesBefore
+    this.#wastedBytes += ranges.bytes - writer.takenBytes
+    this.#wholeBytes = writer.wholeBytes
+    this.#count(partition)
+    this.#advance(partition)
+    return undefined
+  }
+
+  /** Moves a partition behind the records that were just written. */
+  #advance(partition: FetchedPartition): void {
+    const { broker, writer } = this.#parts
+    const { bytes, next } = broker.views.ranges
+    const isCut = writer.takenBytes < bytes
+    partition.continueAt(isCut ? partition.writtenEnd : next)
+    if (writer.needsSingles && !this.#unpacked?.has(partition)) {
+      this.#unpacked ??= new Set()
+      this.#unpacked.add(partition)
+      return
+    }
+    // the next batch is probably as large as the last one, and would be read in vain
+    const isNearlyFull = partition.bytes + writer.wholeBytes > partition.bytesMax && writer.wholeBytes > 0
+    partition.isFull = isCut || (isNearlyFull && this.hasMore(partition))
+  }
+
+  #count({ from, of: { offsets, topic }, queue }: FetchedPartition): void {
+    const { counters, stats } = this.#parts.broker
+    const { count, takenBytes } = this.#parts.writer
+    if (count === 0) return
+    counters.fetched += count
+    this.#connection.caller.chargeRead(count, takenBytes)
+    offsets?.notePull(queue.queueId, from)
+    if (offsets) stats.fetched(topic, offsets, queue.queueId, count, takenBytes)
+    else stats.fetchedWithoutGroup(topic, count, takenBytes)
+  }
+}

@@ -1,0 +1,99 @@
+import type { Broker } from '../../../../broker/broker.ts'
+import { hasAppendTimeAt, type TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
+import type { OffsetRange } from '../../../../broker/topics/view/queue-source.ts'
+import type { ConsumeQueue } from '../../../../broker/topics/view/queue-view.ts'
+import { type SearchOwner, TimeScan, type TimeSpan } from '../../../../broker/topics/view/time-scan.ts'
+import { isMarker, latestMsOf } from '../../../../protocol/batch/latest-time.ts'
+import { recordBatchOf } from '../../../../protocol/batch/stored-batch.ts'
+import { NO_TIME, timeOf } from '../records/record-time.ts'
+
+/** A record that a search has found. */
+export interface TimedOffset {
+  readonly offset: number
+  readonly timestamp: number
+}
+
+/** A stored record. A batch has its first offset and its latest time. */
+interface TimedRecord extends TimedOffset {
+  readonly isBatch: boolean
+}
+
+/** Finds records of a partition by the times that Kafka's clients see. Methods throw as those of `TimeScan`. */
+export class TimeSearch {
+  readonly #scan: TimeScan
+  readonly #policy: TopicPolicy
+  readonly #queueId: number
+
+  constructor({ policies, store, views }: Broker, queue: ConsumeQueue, owner: SearchOwner) {
+    this.#scan = new TimeScan(store, views.ranges, views.of(queue, 'topic', 'uncommitted'), owner)
+    this.#policy = policies.of(queue.topic)
+    this.#queueId = queue.queueId
+  }
+
+  /** Returns the first record before `end` with this time or a later one. */
+  async firstSince(timeMs: number, end: number): Promise<TimedOffset | undefined> {
+    for await (const span of this.#scan.spans(end, { mayHave: (each) => this.#limitOf(each) >= timeMs })) {
+      const found = await this.#latestIn(span, timeMs)
+      if (found && found.timestamp >= timeMs) return { offset: found.offset, timestamp: found.timestamp }
+    }
+    return undefined
+  }
+
+  /** Returns the first of the records before `end` that have the latest time. As in Kafka, no negative time counts. */
+  async latest(end: number): Promise<TimedOffset | undefined> {
+    let best: TimedOffset = { offset: -1, timestamp: NO_TIME }
+    // the first span decides, unless its latest record is deleted, or is not before the end
+    const spans = this.#scan.spans(end, {
+      mayHave: (span) => isBetter({ offset: span.from, timestamp: this.#limitOf(span) }, best),
+      order: (one, other) => Math.sign(this.#limitOf(other) - this.#limitOf(one)) || one.from - other.from,
+    })
+    for await (const span of spans) {
+      const found = await this.#latestIn(span, this.#limitOf(span))
+      if (found && isBetter(found, best)) best = { offset: found.offset, timestamp: found.timestamp }
+    }
+    return best.offset < 0 ? undefined : best
+  }
+
+  /** No record of a span has a later time. */
+  #limitOf({ end, from, lastStoredMs, latestMs }: TimeSpan): number {
+    const switches = this.#policy.timeSwitches.get(this.#queueId)
+    const hasAppendTime =
+      hasAppendTimeAt(this.#policy, this.#queueId, from) || switches?.some((at) => at > from && at < end)
+    return hasAppendTime ? Math.max(latestMs, lastStoredMs) : latestMs
+  }
+
+  /** Returns the first record of a range that has the time `enoughMs` or a later one, or else its latest. */
+  async #latestIn(range: OffsetRange, enoughMs: number): Promise<TimedOffset | undefined> {
+    const stored = await this.#latestStored(range, enoughMs, true)
+    if (!stored?.isBatch) return stored
+    const rest = { from: Math.max(stored.offset, range.from), end: range.end }
+    const wantedMs = Math.min(stored.timestamp, enoughMs)
+    const found = await this.#latestStored(rest, wantedMs, false)
+    // the latest record of the batch can be outside the range, or deleted
+    return found && found.timestamp >= wantedMs ? found : this.#latestStored(range, enoughMs, false)
+  }
+
+  /** Like `#latestIn`. With `isWhole` it unpacks no batch. */
+  async #latestStored(
+    range: OffsetRange,
+    enoughMs: number,
+    isWhole: boolean,
+  ): Promise<TimedRecord | undefined> {
+    let [offset, timestamp, isBatch] = [-1, Number.NEGATIVE_INFINITY, false]
+    await this.#scan.records(range, isWhole, (record) => {
+      const timeMs =
+        record.isBatch && recordBatchOf(record) ? latestMsOf(record) : timeOf(record, this.#policy)
+      // the marker of a transaction has the broker's time, and no consumer sees it
+      if (timeMs <= timestamp || isMarker(record)) return false
+      offset = record.queueOffset
+      timestamp = timeMs
+      isBatch = record.isBatch
+      return timeMs >= enoughMs
+    })
+    return offset < 0 ? undefined : { offset, timestamp, isBatch }
+  }
+}
+
+function isBetter(one: TimedOffset, other: TimedOffset): boolean {
+  return one.timestamp > other.timestamp || (one.timestamp === other.timestamp && one.offset < other.offset)
+}

@@ -1,0 +1,106 @@
+import { messageOf } from '../../../base/errors.ts'
+import { Scope } from '../../../base/scope.ts'
+import { SparseLog } from '../../../base/sparse-log.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import { enter, forgetRemoved, isEntering, recordPort } from './cluster/entry.ts'
+import { linkPeers, type Wire } from './cluster/peer-link.ts'
+import type { KafkaSettings, LeaderParts } from './kafka-parts.ts'
+import { LEADER_SERVICES } from './leader-services.ts'
+import { kafkaState } from '../model/kafka-state.ts'
+
+/** A master that has waited for its name leads without an event, and so does a level rise. */
+const UPDATE_MS = 1000
+
+const RETRY_MS_MIN = 20
+const QUIET_MS = 10_000
+
+interface Parts {
+  readonly cluster: Pick<Cluster, 'clearance' | 'role'> & Wire
+  readonly port: { readonly isServed: boolean; readonly gateway: object | undefined }
+  readonly settings: KafkaSettings
+}
+
+/** Brings the group of a joined broker into the Kafka cluster, and runs its services while the broker leads. */
+export class GroupMembership {
+  readonly #parts: LeaderParts
+  readonly #cluster: Parts['cluster']
+  readonly #port: Parts['port']
+  #services: Scope | undefined
+  #isEntering = false
+
+  constructor(broker: Broker, { cluster, port, settings }: Parts) {
+    const { host, scope } = broker
+    const state = broker.feature(kafkaState)
+    const { peers } = state
+    this.#parts = { broker, settings, state, log: new SparseLog(host.log, host.clock) }
+    this.#cluster = cluster
+    this.#port = port
+    // a leader that hands over has drained its gateway
+    linkPeers(
+      peers,
+      cluster,
+      () => this.#services !== undefined && (port.gateway !== undefined || !port.isServed),
+    )
+    peers.watch(this.update)
+    scope.onClose(cluster.clearance.watch(this.update))
+    scope.onClose(this.update)
+    scope.every(UPDATE_MS, this.update)
+  }
+
+  readonly update = (): void => {
+    const { broker, state } = this.#parts
+    if (!this.#leads || !state.peers.isMember) {
+      this.#services?.close()
+      this.#services = undefined
+    } else if (!this.#services) {
+      const scope = new Scope(broker.host.clock)
+      this.#services = scope
+      for (const start of LEADER_SERVICES) start(this.#parts, scope)
+      scope.every(UPDATE_MS, () => this.#updateEntries())
+    }
+    if (this.#mustEnter && !this.#isEntering) void this.#enter()
+  }
+
+  get #leads(): boolean {
+    const { broker, state } = this.#parts
+    const { clearance, role } = this.#cluster
+    return state.peers.isStarted && !broker.scope.isClosed && clearance.isCleared && role === 'leader'
+  }
+
+  get #mustEnter(): boolean {
+    return this.#port.isServed && this.#leads && isEntering(this.#parts)
+  }
+
+  async #enter(): Promise<void> {
+    const { broker, log, state } = this.#parts
+    const { clock } = broker.host
+    const sinceMs = clock.monoMs()
+    this.#isEntering = true
+    // not within the change of the catalogue that has caused this call
+    await broker.scope.sleep(0)
+    while (this.#mustEnter) {
+      const waitedMs = clock.monoMs() - sinceMs
+      await enter(this.#parts, waitedMs).catch((error) =>
+        log[waitedMs < QUIET_MS ? 'debug' : 'warn'](
+          { reason: messageOf(error) },
+          'this group has not entered the Kafka cluster yet',
+        ),
+      )
+      await broker.scope.sleep(Math.min(RETRY_MS_MIN + waitedMs / 4, UPDATE_MS))
+    }
+    this.#isEntering = false
+    const { clusterId, isMember, number } = state.peers
+    if (isMember) broker.host.log.info({ clusterId, number }, 'entered the Kafka cluster')
+  }
+
+  async #updateEntries(): Promise<void> {
+    const { log, state } = this.#parts
+    try {
+      await recordPort(this.#parts, this.#port.isServed)
+      if (state.peers.groups[0] === state.peers.own) await forgetRemoved(this.#parts)
+    } catch (error) {
+      log.debug({ error: messageOf(error) }, 'could not update the groups of the Kafka cluster')
+    }
+  }
+}

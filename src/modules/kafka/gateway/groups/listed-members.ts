@@ -1,0 +1,152 @@
+import { remoteOf } from '../../../../base/peer.ts'
+import { runToEnd } from '../../../../base/steps.ts'
+import type { ClientChannel } from '../../../../broker/topics/clients/client-channel.ts'
+import type { ConsumerGroup } from '../../../../broker/topics/clients/consumer-group.ts'
+import { clientOf } from '../../../../broker/topics/clients/foreign-client.ts'
+import { tagSubscription } from '../../../../protocol/model/subscription-data.ts'
+import { parseTagExpression, SUBSCRIBE_ALL } from '../../../../protocol/model/tag-expression.ts'
+import { languageOf } from '../client-kinds.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { topicOf } from '../kafka-topic.ts'
+import { storedTopicOf } from '../../model/names.ts'
+import type { Assigned } from './consumer-protocol.ts'
+import type { GroupMember } from './coordinated-group.ts'
+import type { FetchingGroups } from './fetching-groups.ts'
+import type { MemberNotices, NoticedMember } from './member-notices.ts'
+
+const ignore = (): void => undefined
+
+/** The broker cannot call a Kafka client. */
+const CHANNEL: ClientChannel = {
+  protocol: 'kafka',
+  groupChanged: ignore,
+  checkTransaction: ignore,
+  close: ignore,
+}
+
+const MANNER = {
+  consumeType: 'CONSUME_ACTIVELY',
+  messageModel: 'CLUSTERING',
+  // Kafka's default. Members do not say what they use
+  consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET',
+} as const
+
+export interface MemberParts extends GatewayParts {
+  readonly fetching: FetchingGroups
+  /** Only at the coordinator. */
+  readonly notices?: MemberNotices
+}
+
+/** Keeps the members of one group in the broker's list of clients, from which all tools and metrics take them. */
+export class ListedMembers {
+  /** Whether a member has a partition that this broker does not know. */
+  lacksPartitions = false
+  readonly #parts: MemberParts
+  readonly #name: string
+  #listed: ConsumerGroup | undefined
+  /** A member outlives its connections, so it gets a connection id of its own. */
+  readonly #ids = new Map<GroupMember, number>()
+  #partitionsOf: (memberId: string) => Assigned = () => []
+
+  constructor(parts: MemberParts, name: string) {
+    this.#parts = parts
+    this.#name = name
+  }
+
+  get noticed(): NoticedMember[] {
+    return Array.from(this.#ids.keys(), ({ declared, id }) => ({
+      id,
+      declared,
+      assigned: this.#partitionsOf(id),
+    }))
+  }
+
+  put(member: GroupMember): void {
+    const { broker, budget } = this.#parts
+    const { address, software, topics } = member.declared
+    const connectionId = this.#ids.get(member) ?? budget.nextId()
+    this.#ids.set(member, connectionId)
+    this.#parts.notices?.changed(this.#name)
+    this.#listed ??= broker.clients.manage({
+      ...MANNER,
+      groupName: this.#name,
+      unitMode: false,
+      subscriptionDataSet: [],
+    })
+    const language = languageOf(software.name)
+    const peer = { id: connectionId, address }
+    const client = clientOf({
+      peer,
+      language,
+      versionText: software.version,
+      clientId: member.id,
+      channel: CHANNEL,
+    })
+    this.#listed.heartbeat(
+      // tools would show the number as the version of a client that names none
+      { ...client, version: 0 },
+      { ...MANNER, filters: new Map(topics.map((topic) => [topic, SUBSCRIBE_ALL])) },
+      broker.host.clock.nowMs(),
+    )
+  }
+
+  heard(member: GroupMember): void {
+    this.#listed?.renew(this.#ids.get(member) ?? -1, this.#parts.broker.host.clock.nowMs())
+  }
+
+  remove(member: GroupMember): void {
+    this.#listed?.remove(this.#ids.get(member) ?? -1)
+    this.#ids.delete(member)
+    this.#parts.notices?.changed(this.#name)
+    this.#parts.fetching.left(member)
+  }
+
+  /** Called when the group is stable. Shows what it subscribes to, and which member reads which queue. */
+  assigned(partitionsOf: (memberId: string) => Assigned): void {
+    this.#partitionsOf = partitionsOf
+    this.lacksPartitions = false
+    this.#parts.notices?.changed(this.#name)
+    const names = new Set([...this.#ids.keys()].flatMap(({ declared }) => declared.topics))
+    const all = parseTagExpression(SUBSCRIBE_ALL)
+    const subscribing = this.#listed?.subscribing([...names].map((name) => tagSubscription(name, all, 0n)))
+    if (subscribing) runToEnd(subscribing)
+    for (const name of names) this.#parts.broker.offsets.find(this.#name, name)?.activity.forgetPullers()
+    for (const [member, id] of this.#ids) {
+      const { address, clientId } = member.declared
+      const { ip } = remoteOf({ id, address })
+      const partitions = this.#noteQueues(id, partitionsOf(member.id))
+      this.#parts.fetching.assigned(member, { group: this.#name, clientId, ip, partitions })
+    }
+  }
+
+  /** Called when the group has no members. */
+  clear(): void {
+    for (const member of this.#ids.keys()) this.#parts.fetching.left(member)
+    if (this.#listed) this.#parts.broker.clients.release(this.#listed)
+    this.#listed = undefined
+    this.#ids.clear()
+    this.#parts.notices?.changed(this.#name)
+  }
+
+  /** @returns the ids of the queues at this broker, by topic */
+  #noteQueues(connectionId: number, assigned: Assigned): Map<string, Set<number>> {
+    const byTopic = new Map<string, Set<number>>()
+    const { broker, state } = this.#parts
+    for (const { partitions, topic: name } of assigned) {
+      const topic = topicOf(broker, storedTopicOf(name) ?? '')
+      const { own } = state.peers
+      const here = partitions.filter((partition) => (topic?.placeOf(partition)?.group ?? own) === own)
+      const queueIds = here.map((partition) => topic?.queueOf(partition) ?? -1).filter((id) => id >= 0)
+      if (queueIds.length < here.length) this.lacksPartitions = true
+      if (!topic?.local) continue
+      const { activity } = broker.offsets.of(this.#name, topic.name)
+      const existing = byTopic.get(topic.name) ?? new Set<number>()
+      byTopic.set(topic.name, existing)
+      for (const queueId of queueIds) {
+        existing.add(queueId)
+        activity.pulled(queueId, connectionId, 0)
+      }
+    }
+    return byTopic
+  }
+}

@@ -1,0 +1,154 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { Timer } from '../../../../base/host.ts'
+import type { GroupMember } from './coordinated-group.ts'
+import { warnOfLeftMessages } from './left-messages.ts'
+import { ListedMembers, type MemberParts } from './listed-members.ts'
+import { NOTE_MEMBERS, type Notice, RENEW_MEMBERS, RENEWAL_MS } from './member-notices.ts'
+import { adoptGroup } from './owned-offsets.ts'
+import type { OwnerLinks } from './owner-links.ts'
+
+/** A notice outlasts its last renewal by the longest session of its members, but at least by this. */
+const KEPT_MS_MIN = 10_000
+
+const SKIPS_MAX = 29
+
+interface RemoteGroup {
+  readonly notice: Notice
+  /** Includes the renewals that the coordinator may leave out. */
+  renewedMs: number
+  /** The revision of the catalogue when the notice was applied. */
+  revision: number
+  readonly listed: ListedMembers
+  /** By id. Empty while RocketMQ consumers have the group here. */
+  readonly members: Map<string, { -readonly [Field in keyof GroupMember]: GroupMember[Field] }>
+}
+
+/**
+ * Lists the members that other coordinators have, as if they had joined here. So this broker refuses RocketMQ
+ * consumers and resets for their groups, and has them in its reports.
+ */
+export class RemoteMembers {
+  readonly #parts: MemberParts
+  readonly #groups = new Map<string, RemoteGroup>()
+  #timer: Timer | undefined
+
+  constructor(parts: MemberParts, owners: OwnerLinks) {
+    this.#parts = parts
+    owners.serve(NOTE_MEMBERS, (name, notice) => {
+      if (notice.members.length === 0) this.drop(name)
+      else if (!parts.state.slots.isServed(name)) this.#apply(name, this.#keep(name, notice))
+      return {}
+    })
+    owners.serve(RENEW_MEMBERS, (_, lease) => this.#renew(lease))
+  }
+
+  /** Lets the claims expire that `#storeClaim` has left before this start. */
+  start(): void {
+    for (const [name, { members, sessionMs }] of this.#parts.state.kafkaGroups.table.all)
+      if (sessionMs > 0 && members === '' && !this.#groups.has(name))
+        this.#keep(name, { lease: '', sessionMs, members: [] })
+  }
+
+  memberOf(name: string, id: string): GroupMember | undefined {
+    return this.#groups.get(name)?.members.get(id)
+  }
+
+  drop(name: string): void {
+    this.#groups.get(name)?.listed.clear()
+    if (this.#groups.delete(name)) this.#storeClaim(name, 0)
+  }
+
+  /** Called when this broker may have become the coordinator of more groups. */
+  dropServed(): void {
+    for (const name of this.#groups.keys()) if (this.#parts.state.slots.isServed(name)) this.drop(name)
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    for (const { listed } of this.#groups.values()) listed.clear()
+    this.#groups.clear()
+  }
+
+  #keep(name: string, notice: Notice): RemoteGroup {
+    const { catalogue, host } = this.#parts.broker
+    const known = this.#groups.get(name) ?? {
+      listed: new ListedMembers(this.#parts, name),
+      members: new Map(),
+    }
+    const group = { ...known, notice, renewedMs: host.clock.monoMs(), revision: catalogue.applied }
+    this.#groups.set(name, group)
+    this.#watch()
+    return group
+  }
+
+  #apply(name: string, { listed, members, notice }: RemoteGroup): void {
+    const { clients } = this.#parts.broker
+    if (members.size === 0 && clients.consumerGroup(name)) return
+    if (members.size === 0) warnOfLeftMessages(this.#parts, name)
+    const next = new Map(notice.members.map((member) => [member.id, member]))
+    for (const [id, member] of members) if (!next.has(id) && members.delete(id)) listed.remove(member)
+    for (const { declared, id } of notice.members) {
+      const member = members.get(id) ?? { id, declared }
+      member.declared = declared
+      members.set(id, member)
+      listed.put(member)
+    }
+    if (this.#hasTopicOf(notice)) this.#adopt(name)
+    listed.assigned((id) => next.get(id)?.assigned ?? [])
+    this.#storeClaim(name, notice.sessionMs)
+  }
+
+  #hasTopicOf({ members }: Notice): boolean {
+    const { topics } = this.#parts.broker
+    return members.some(({ declared }) => declared.topics.some((topic) => topics.get(topic)))
+  }
+
+  #adopt(group: string): void {
+    try {
+      adoptGroup(this.#parts, group)
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      this.#parts.log.warn({ group, reason: error.message }, 'refused a group to a Kafka client')
+    }
+  }
+
+  /** After a start, the group then counts as one with members until its coordinator calls, or for one session. */
+  #storeClaim(name: string, sessionMs: number): void {
+    const { table } = this.#parts.state.kafkaGroups
+    const stored = table.get(name)
+    // an entry with members belongs to a slot that moves
+    if (stored?.members === '' && stored.sessionMs !== sessionMs) table.set(name, { ...stored, sessionMs })
+  }
+
+  #renew(lease: string): { count: number; contested: string[]; skips: number } {
+    const { catalogue, host } = this.#parts.broker
+    const leased = [...this.#groups].filter(([, { notice }]) => notice.lease === lease)
+    const isOwner = leased.some(
+      ([, { listed, notice }]) => listed.lacksPartitions || this.#hasTopicOf(notice),
+    )
+    // all others only keep the claim, so together they get about one renewal per round
+    const skips = isOwner ? 0 : Math.min(Math.max(this.#parts.state.peers.groups.length - 2, 0), SKIPS_MAX)
+    const answer = { count: leased.length, contested: [] as string[], skips }
+    for (const [name, group] of leased) {
+      const { listed, members, revision } = group
+      group.renewedMs = host.clock.monoMs() + skips * RENEWAL_MS
+      group.revision = catalogue.applied
+      // a notice can be ahead of the topics here
+      if (members.size === 0 || (listed.lacksPartitions && revision !== catalogue.applied))
+        this.#apply(name, group)
+      if (members.size === 0) answer.contested.push(name)
+      for (const member of members.values()) listed.heard(member)
+    }
+    return answer
+  }
+
+  #watch(): void {
+    const { clock } = this.#parts.broker.host
+    this.#timer ??= clock.after(RENEWAL_MS, () => {
+      this.#timer = undefined
+      for (const [name, { notice, renewedMs }] of this.#groups)
+        if (clock.monoMs() - renewedMs > Math.max(notice.sessionMs, KEPT_MS_MIN)) this.drop(name)
+      if (this.#groups.size > 0) this.#watch()
+    })
+  }
+}

@@ -1,0 +1,17 @@
+import type { Scope } from '../../../base/scope.ts'
+import type { LeaderParts } from './kafka-parts.ts'
+import { moveSlots } from './slots/slot-service.ts'
+import { announceTopics } from './topics/announced-topics.ts'
+import { pinUsedTopics } from './topics/earlier-pins.ts'
+import { serveBranches } from './transactions/branches/branch-service.ts'
+
+/**
+ * Background work at the leader of each group of a Kafka cluster, also without the port. It starts after
+ * `KafkaState.start`, or when the group enters, and ends when the scope closes.
+ */
+export const LEADER_SERVICES: readonly ((parts: LeaderParts, scope: Scope) => void)[] = [
+  serveBranches,
+  moveSlots,
+  announceTopics,
+  pinUsedTopics,
+]

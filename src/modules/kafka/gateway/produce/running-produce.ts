@@ -1,0 +1,241 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { WorkSlices } from '../../../../base/work-slices.ts'
+import type { Call } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
+import { admitted } from './admission.ts'
+import type { BatchStore } from './batch-store.ts'
+import type { FirstBatches } from './first-batches.ts'
+import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
+import { InvalidRecords } from './record-check.ts'
+import type { SendQuota } from './send-quota.ts'
+import { type AdmittedBatch, type BatchOwner, RECORD_ERRORS_MAX, SentBatch } from './sent-batch.ts'
+import type { SequenceGaps } from './sequence-gaps.ts'
+
+/** After so many steps, the other batches of a request continue in later turns. See `stepsOf`. */
+const STEPS_PER_TURN = 2048
+
+/** After a request with so many, its connection checks whether others must get time. */
+const SLOW_STEPS = 128
+
+/** Steps of a batch itself. */
+const BATCH_STEPS = 16
+
+/** A batch waits for more copies or a sync for at least this time, as it does for the usual ones. */
+const WAIT_MS_MIN = 1000
+
+/** What all requests share. */
+export interface ProduceParts extends GatewayParts {
+  readonly batches: BatchStore
+  readonly firstBatches: FirstBatches
+  readonly gaps: SequenceGaps
+  readonly isStopped: () => boolean
+  readonly quota: SendQuota
+  readonly slices: WorkSlices
+}
+
+/** What the batches of a topic share if their request arrives in parts. */
+export interface Arrival {
+  /** The timeout for quotas begins here. */
+  readonly arrivedMs: number
+  /** Whether the quotas have let one pass. If each waited for those before it, the client would give up. */
+  isAllowed: boolean
+}
+
+/** A Produce request, until each of its batches has a result. Most are appended before `start` returns. */
+export class RunningProduce implements BatchOwner {
+  readonly call: Call<ProduceResponse>
+  readonly request: ProduceRequest
+  readonly #parts: ProduceParts
+  readonly #arrival: Arrival
+  /** The timeout for confirmations begins here. */
+  readonly #receivedMs: number
+  readonly #batches: SentBatch[] = []
+  readonly #topics: readonly { readonly name: string; readonly partitions: readonly SentBatch[] }[]
+  /** Index of the first batch that is neither appended nor refused. */
+  #next = 0
+  /** The batch at `#next`, if it is large. */
+  #large: AdmittedBatch | undefined
+  /** Number of batches without a result, and one more until all are appended. */
+  #openCount = 1
+  #recordErrorCount = 0
+
+  constructor(
+    parts: ProduceParts,
+    request: ProduceRequest,
+    call: Call<ProduceResponse>,
+    receivedMs: number = parts.broker.host.clock.monoMs(),
+    arrival: Arrival = { arrivedMs: receivedMs, isAllowed: false },
+  ) {
+    this.#parts = parts
+    this.#arrival = arrival
+    this.#receivedMs = receivedMs
+    this.request = request
+    this.call = call
+    this.#topics = request.topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ index, records }) => {
+        const batch = new SentBatch(this, name, index, records)
+        this.#batches.push(batch)
+        return batch
+      }),
+    }))
+    this.#openCount += this.#batches.length
+  }
+
+  start(): void {
+    this.#arrival.isAllowed ||= this.#parts.quota.waitMs(this) === 0
+    if (this.#arrival.isAllowed && this.#storeSmall()) this.batchEnded()
+    // later requests of the connection must not overtake this one
+    else this.call.connection.exclusive(this.#storeLater()).catch((error) => this.call.fail(error))
+  }
+
+  /** Instead of `start`. */
+  refuse(error: unknown): void {
+    this.#refuseAll(error)
+    this.batchEnded()
+  }
+
+  batchEnded(): void {
+    if (--this.#openCount > 0) return
+    const { call } = this
+    if (this.request.acks !== 0) {
+      call.respond({ topics: this.#topics, throttleTimeMs: this.#parts.quota.waitMs(this) })
+      return
+    }
+    const refused = this.#batches.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+    if (refused) call.fail(new Refusal(refused.errorCode, refused.errorMessage ?? ''))
+    else call.endSilently()
+  }
+
+  /**
+   * A batch waits up to the timeout of its request, as in Kafka. Clients repeat it after an error, which can store it twice.
+   * The limits of a connection for open requests also limit the number of such batches.
+   */
+  batchWritten(sent: SentBatch, isConfirmed: boolean): void {
+    const { confirmations, store } = this.#parts.broker
+    const { copies, needsSync, quorum } = sent
+    if (isConfirmed && !needsSync && !quorum && copies <= confirmations.usualCopies) sent.end('stored')
+    else
+      confirmations.wait({
+        end: sent.logEnd ?? store.confirmedEnd,
+        copies,
+        quorum,
+        needsSync,
+        dueMs: this.#receivedMs + Math.max(this.request.timeoutMs, WAIT_MS_MIN),
+        isWanted: () => !this.#parts.isStopped() && !this.call.connection.isClosed,
+        ended: (outcome) => sent.end(outcome),
+      })
+  }
+
+  errorOf(sent: SentBatch, error: ErrorFields): ErrorFields {
+    return this.#parts.gaps.errorOf(sent, error)
+  }
+
+  /**
+   * Continues up to a large batch, or until this turn has had its share.
+   * @returns whether no batch is left
+   */
+  #storeSmall(): boolean {
+    const { batches, firstBatches, quota } = this.#parts
+    let steps = 0
+    for (; this.#next < this.#batches.length; this.#next++) {
+      if (steps >= STEPS_PER_TURN) return false
+      const sent = this.#batches[this.#next] as SentBatch
+      try {
+        const batch = admitted(this.#parts, sent)
+        firstBatches.check(batch)
+        const bytes = batches.storeSmall(batch)
+        if (bytes === undefined) {
+          this.#large = batch
+          return false
+        }
+        quota.charge(batch, bytes)
+        steps += BATCH_STEPS + batches.stepsOf(batch, bytes)
+      } catch (error) {
+        this.#refuse(sent, error)
+        // a few bytes may have been inflated to many
+        steps += SLOW_STEPS + sent.bytes.length
+      }
+      sent.forgetBytes()
+      if (steps >= SLOW_STEPS) this.call.connection.countSlowRequest()
+    }
+    return true
+  }
+
+  async #storeLater(): Promise<void> {
+    const { connection } = this.call
+    const { slices } = this.#parts
+    const bytes = this.#keepBatches()
+    connection.countKept(bytes)
+    try {
+      if (!this.#arrival.isAllowed) await this.#awaitQuota()
+      do await (this.#large ? this.#storeLarge(this.#large) : slices.pause())
+      while (!this.#storeSmall())
+    } finally {
+      connection.countKept(-bytes)
+    }
+    this.batchEnded()
+  }
+
+  async #awaitQuota(): Promise<void> {
+    try {
+      await this.#parts.quota.allowed(this, this.#arrival.arrivedMs)
+      this.#arrival.isAllowed = true
+    } catch (error) {
+      this.#refuseAll(error)
+    }
+  }
+
+  async #storeLarge(batch: AdmittedBatch): Promise<void> {
+    const { batches, quota } = this.#parts
+    try {
+      quota.charge(batch, await batches.storeLarge(batch))
+    } catch (error) {
+      this.#refuse(batch.sent, error)
+    }
+    batch.sent.forgetBytes()
+    this.#large = undefined
+    this.#next++
+  }
+
+  /** Copies the batches that are left, because the connection reuses its buffers. @returns their size */
+  #keepBatches(): number {
+    let bytes = 0
+    const left = this.#batches.slice(this.#next)
+    // a buffer for each would take several times the size of a small batch
+    const kept = Buffer.allocUnsafeSlow(left.reduce((sum, sent) => sum + sent.bytes.length, 0))
+    for (const sent of left) {
+      sent.bytes = kept.subarray(bytes, bytes + sent.bytes.copy(kept, bytes))
+      bytes += sent.bytes.length
+    }
+    return bytes
+  }
+
+  #refuseAll(error: unknown): void {
+    for (const sent of this.#batches) this.#refuse(sent, error)
+    this.#next = this.#batches.length
+  }
+
+  #refuse(sent: SentBatch, error: unknown): void {
+    if (!(error instanceof Refusal || error instanceof MqError))
+      this.#parts.log.error(
+        { err: error, topic: sent.topicName },
+        'could not store a batch of a Kafka client',
+      )
+    const fields = errorFieldsOf(error, 'leader')
+    // librdkafka shows only the code, which does not say which limit applies
+    if (fields.errorCode === ErrorCode.MESSAGE_TOO_LARGE)
+      this.#parts.log.warn(
+        { topic: sent.topicName, reason: fields.errorMessage },
+        'refused a batch of a Kafka client as too large',
+      )
+    if (error instanceof InvalidRecords) {
+      sent.recordErrors = error.errors.slice(0, Math.max(RECORD_ERRORS_MAX - this.#recordErrorCount, 1))
+      this.#recordErrorCount += sent.recordErrors.length
+    }
+    this.#parts.firstBatches.refused(sent)
+    sent.refuse(fields)
+  }
+}

@@ -1,0 +1,112 @@
+import { ScramKeys } from '../../../../auth/scram-keys.ts'
+import { messageOf } from '../../../../base/errors.ts'
+import type { Random } from '../../../../base/host.ts'
+import { type AnyHandler, type Call, defineHandler, type Feature } from '../call.ts'
+import type { ResponseOf } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { KafkaConnection } from '../kafka-connection.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { type Login, LoginRefused } from './mechanism.ts'
+import { PlainLogin } from './plain.ts'
+import { SaslAuthenticate, SaslHandshake } from './sasl-api.ts'
+import { SaslSession } from './sasl-session.ts'
+import { ScramLogin } from './scram.ts'
+
+const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512']
+
+/** The handshake has no place for a text. So it succeeds, and the first message gets this. */
+const NO_USERS: Login = {
+  step: () => {
+    throw new LoginRefused(
+      'this broker has no users. Turn SASL off in the client (security.protocol=PLAINTEXT or SSL), or set authenticationEnabled=true at the broker',
+    )
+  },
+}
+
+/** Logins with the users of the broker. */
+export class SaslFeature implements Feature {
+  readonly handlers: readonly AnyHandler[] = [
+    defineHandler({
+      api: SaslHandshake,
+      role: 'any',
+      permissions: 'none',
+      audit: 'none',
+      skipsBarrier: true,
+      handle: ({ mechanism }, call) => this.#shakeHands(mechanism, call),
+      refuse: (_, { errorCode }) => ({ errorCode, mechanisms: MECHANISMS }),
+    }),
+    defineHandler({
+      api: SaslAuthenticate,
+      role: 'any',
+      permissions: 'none',
+      audit: (_, { errorCode }) => (errorCode ? [{ subjects: [], errorCode }] : []),
+      skipsBarrier: true,
+      handle: ({ authBytes }, call) => this.#authenticate(authBytes, call),
+      refuse: (_, error) => error,
+    }),
+  ]
+  readonly #parts: GatewayParts
+  readonly #sessions = new Map<KafkaConnection, SaslSession>()
+  readonly #keys: ScramKeys
+  readonly #random: Random
+
+  constructor(parts: GatewayParts) {
+    this.#parts = parts
+    this.#keys = new ScramKeys(parts.broker.host.random.fork('kafka-salts'))
+    this.#random = parts.broker.host.random.fork('kafka-nonces')
+  }
+
+  connectionOpened(connection: KafkaConnection): void {
+    this.#sessions.set(connection, new SaslSession(this.#parts, connection))
+  }
+
+  connectionClosed(connection: KafkaConnection): void {
+    this.#sessions.get(connection)?.closed()
+    this.#sessions.delete(connection)
+  }
+
+  #shakeHands(mechanism: string, call: Call<ResponseOf<typeof SaslHandshake>>): undefined {
+    const { connection } = call
+    const session = this.#sessions.get(connection)
+    const refuse = (errorCode: number, reason: string): void => {
+      connection.caller.logRefusal(reason)
+      call.respond({ errorCode, mechanisms: MECHANISMS })
+      void connection.finish()
+    }
+    if (!session || session.hasBegun)
+      refuse(ErrorCode.ILLEGAL_SASL_STATE, 'a connection can log in only once')
+    else if (!MECHANISMS.includes(mechanism))
+      refuse(ErrorCode.UNSUPPORTED_SASL_MECHANISM, `sasl.mechanism must be one of ${MECHANISMS.join(', ')}`)
+    else {
+      session.begin(this.#loginOf(mechanism, connection), call.version === 0)
+      call.respond({ mechanisms: MECHANISMS })
+    }
+  }
+
+  #loginOf(mechanism: string, connection: KafkaConnection): Login {
+    const { authority } = this.#parts.access
+    if (!authority) return NO_USERS
+    const parts = { authority, keys: this.#keys, random: this.#random, isWanted: () => !connection.isClosed }
+    if (mechanism === 'PLAIN') return new PlainLogin(parts)
+    return new ScramLogin(mechanism === 'SCRAM-SHA-256' ? 'sha256' : 'sha512', parts)
+  }
+
+  #authenticate(message: Buffer, call: Call<ResponseOf<typeof SaslAuthenticate>>): undefined {
+    const { connection } = call
+    const session = this.#sessions.get(connection)
+    const refuse = (errorCode: number, errorMessage: string): void => {
+      call.respond({ errorCode, errorMessage })
+      void connection.finish()
+    }
+    if (session?.isExpectingMessage)
+      session.answer(message).then(
+        (authBytes) => call.respond({ authBytes }),
+        (error) => refuse(ErrorCode.SASL_AUTHENTICATION_FAILED, `Authentication failed: ${messageOf(error)}`),
+      )
+    else {
+      const reason = 'SaslAuthenticate must follow SaslHandshake'
+      connection.caller.logRefusal(reason)
+      refuse(ErrorCode.ILLEGAL_SASL_STATE, reason)
+    }
+  }
+}

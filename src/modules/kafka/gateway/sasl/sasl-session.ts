@@ -1,0 +1,97 @@
+import { AccessDenied } from '../../../../access/caller.ts'
+import type { Principal } from '../../../../auth/authority.ts'
+import { messageOf } from '../../../../base/errors.ts'
+import type { Timer } from '../../../../base/host.ts'
+import { REQUEST_BYTES_MAX } from '../codec/request-splitter.ts'
+import { WireWriter } from '../codec/wire-writer.ts'
+import type { KafkaConnection } from '../kafka-connection.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { type Login, LoginRefused } from './mechanism.ts'
+
+/** Limits of a client that has not logged in. */
+export const LOGIN_MS_MAX = 10_000
+export const LOGIN_REQUEST_BYTES_MAX = 16 * 1024
+
+/** Kafka's connection.failed.authentication.delay.ms. It slows down clients that try again at once. */
+const REFUSAL_DELAY_MS = 100
+
+/** A connection from its start to the end of its login. */
+export class SaslSession {
+  readonly #parts: GatewayParts
+  readonly #connection: KafkaConnection
+  readonly #limit: Timer | undefined
+  #login: Login | undefined
+  #hasBegun = false
+
+  constructor(parts: GatewayParts, connection: KafkaConnection) {
+    this.#parts = parts
+    this.#connection = connection
+    if (!parts.access.authority) return
+    connection.requests.bytesMax = LOGIN_REQUEST_BYTES_MAX
+    this.#limit = parts.broker.host.clock.after(LOGIN_MS_MAX, () => {
+      connection.caller.logRefusal(`the client has not logged in within ${LOGIN_MS_MAX / 1000} s`)
+      connection.destroy()
+    })
+  }
+
+  /** Whether a mechanism was chosen. A connection has only one login. */
+  get hasBegun(): boolean {
+    return this.#hasBegun
+  }
+
+  get isExpectingMessage(): boolean {
+    return this.#login !== undefined
+  }
+
+  /** @param isBare whether the messages come without the header of a request */
+  begin(login: Login, isBare: boolean): void {
+    this.#hasBegun = true
+    this.#login = login
+    if (isBare) this.#connection.requests.onBareFrame = (message) => void this.#answerBare(message)
+  }
+
+  /**
+   * Returns the answer to the next message of the mechanism.
+   * @throws LoginRefused or AccessDenied, after a delay
+   */
+  async answer(message: Buffer): Promise<Buffer> {
+    const login = this.#login
+    this.#login = undefined
+    try {
+      if (!login) throw new LoginRefused('the login has ended')
+      const { principal, reply } = await login.step(message)
+      if (principal) this.#admit(principal)
+      else this.#login = login
+      return reply
+    } catch (error) {
+      const { broker } = this.#parts
+      const isLogged = error instanceof AccessDenied
+      if (!this.#connection.isClosed && !isLogged) this.#connection.caller.logRefusal(messageOf(error))
+      await new Promise<void>((resolve) => broker.host.clock.after(REFUSAL_DELAY_MS, resolve))
+      throw error
+    }
+  }
+
+  closed(): void {
+    this.#limit?.cancel()
+  }
+
+  #admit(principal: Principal): void {
+    const connection = this.#connection
+    connection.caller.logIn(principal)
+    connection.requests.onBareFrame = undefined
+    connection.requests.bytesMax = REQUEST_BYTES_MAX
+    this.#limit?.cancel()
+  }
+
+  /** This older form has no place for an error, so the client only sees the end of its connection. */
+  async #answerBare(message: Buffer): Promise<void> {
+    const connection = this.#connection
+    const place = connection.expect()
+    const reply = await this.answer(message).catch(() => connection.destroy())
+    if (!reply) return
+    const writer = new WireWriter().begin()
+    writer.bytes(reply)
+    connection.send(place, writer)
+  }
+}

@@ -1,0 +1,110 @@
+import { messageOf } from '../../../base/errors.ts'
+import { boundTo, type Metric } from '../../../base/metric.ts'
+import { endpointOf } from '../../../base/written/address.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import {
+  KAFKA_ADDRESS_INFO,
+  KAFKA_MARKS_INFO,
+  KAFKA_REFUSED_INFO,
+  KAFKA_USE_INFO,
+  KAFKA_WARNING_INFO,
+} from '../../../protocol/model/port-facts.ts'
+import { KAFKA_CALL, refuseAsFollower } from '../../../protocol/peer/kafka-calls.ts'
+import type { GatewayFactory } from '../../contract/gateway.ts'
+import type { Service, ServiceContext } from '../../contract/service.ts'
+import type { CallNotes } from './call-notes.ts'
+import type * as GatewayCode from './gateway-code.ts'
+import type { KafkaSettings } from './kafka-parts.ts'
+import { kafkaMetrics } from './metrics.ts'
+import { cappedText } from './min-insync.ts'
+import { logSettingNotes, unhonouredText } from './setting-notes.ts'
+import { kafkaState } from '../model/kafka-state.ts'
+
+/** Kafka in one process. */
+export class KafkaService implements Service {
+  readonly metrics: readonly Metric<undefined>[] = boundTo(kafkaMetrics, this)
+  /** Undefined if the port is off. */
+  notes: CallNotes | undefined
+  readonly #context: ServiceContext<KafkaSettings>
+  #broker: Broker | undefined
+  #code: typeof GatewayCode | undefined
+  #updateMembership = (): void => undefined
+
+  constructor(context: ServiceContext<KafkaSettings>) {
+    this.#context = context
+  }
+
+  get connectionCount(): number {
+    return this.#context.port.gateway?.connectionCount ?? 0
+  }
+
+  async load(): Promise<GatewayFactory> {
+    this.#code = await import('./gateway-code.ts')
+    const { CallNotes, ClusterGateway, NodeHistory } = this.#code
+    const { host, management, port, settings } = this.#context
+    const [watcher, history] = [new CallNotes(host.clock), new NodeHistory()]
+    this.notes = watcher
+    return (context) => {
+      this.#updateMembership()
+      return new ClusterGateway(context, {
+        history,
+        management,
+        own: { ...endpointOf(port.address), ...(port.direct && { direct: port.direct }) },
+        directPorts: port.directPorts,
+        settings,
+        watcher,
+      })
+    }
+  }
+
+  /** Other brokers can forward calls before the first gateway exists. */
+  opened(broker: Broker, cluster: Cluster): void {
+    this.#broker = broker
+    logSettingNotes(broker)
+    broker.feature(kafkaState).producerTransactions.settings = this.#context.settings
+    const { port } = this.#context
+    broker.feature(kafkaState).address = () => (port.isServed ? port.address : '')
+    if (this.#context.port.isServed) cluster.calls.serve(KAFKA_CALL, refuseAsFollower)
+    this.#followCatalogue(broker, cluster)
+  }
+
+  /** A member without the port loads the code too, because other groups need its part of their transactions. */
+  #followCatalogue(broker: Broker, cluster: Cluster): void {
+    const { host, port, settings } = this.#context
+    let membership: GatewayCode.GroupMembership | undefined
+    const load = async (): Promise<void> => {
+      this.#code = await import('./gateway-code.ts')
+      update()
+    }
+    const update = (): void => {
+      if (!broker.catalogue.isJoined) return
+      if (this.#code) membership ??= new this.#code.GroupMembership(broker, { cluster, port, settings })
+      else if (broker.feature(kafkaState).peers.isMember)
+        load().catch((error) =>
+          host.log.error({ error: messageOf(error) }, 'could not load the code for Kafka'),
+        )
+      membership?.update()
+    }
+    this.#updateMembership = update
+    broker.catalogue.listen(update)
+    update()
+  }
+
+  facts(): Record<string, string> {
+    const broker = this.#broker
+    const use =
+      broker && this.#code?.useOf({ broker, state: broker.feature(kafkaState) }, this.connectionCount > 0)
+    if (!this.notes || !this.#context.port.isServed) return use === 'member' ? { [KAFKA_USE_INFO]: use } : {}
+    const warning =
+      broker &&
+      [cappedText(broker, this.#context.settings), unhonouredText(broker)].filter(Boolean).join('. ')
+    return {
+      ...(use && { [KAFKA_USE_INFO]: use }),
+      ...(warning && { [KAFKA_WARNING_INFO]: warning }),
+      [KAFKA_ADDRESS_INFO]: this.#context.port.address,
+      [KAFKA_MARKS_INFO]: this.notes.marks.text,
+      [KAFKA_REFUSED_INFO]: this.notes.refusedTopics.join(' '),
+    }
+  }
+}

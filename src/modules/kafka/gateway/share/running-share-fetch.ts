@@ -1,0 +1,251 @@
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import type { QueueWatch } from '../../../../broker/topics/view/queue-watches.ts'
+import type { Call } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { Draft } from '../codec/schema.ts'
+import { isTopicReadable, unreadableCode } from '../fetch/readable.ts'
+import { WAIT_MS_MAX } from '../fetch/running-fetch.ts'
+import { requireGroup } from '../groups/group-access.ts'
+import { type GroupSettings, groupSettingsOf } from '../groups/group-configs.ts'
+import type { AckedTopic } from './acknowledgements.ts'
+import { Acquisition, type Source } from './acquisition.ts'
+import type { SharedRecords, ShareFetchRequest, ShareFetchResponse } from './share-api.ts'
+import { consumedTopic, type LedPartition, ledPartition, type ShareParts } from './share-parts.ts'
+import type { ShareSession } from './share-sessions.ts'
+
+const SYNC_MS_MAX = 5000
+const SYNC_RETRY_MS = 500
+
+interface Place {
+  /** In base64url. */
+  readonly topicId: string
+  readonly partition: number
+}
+
+/** One ShareFetch after its acknowledgements. It locks records only when it will respond, so no lock runs while it waits. */
+export class RunningShareFetch {
+  readonly #parts: ShareParts
+  readonly #session: ShareSession
+  readonly #request: ShareFetchRequest
+  readonly #call: Call<ShareFetchResponse>
+  readonly #settings: GroupSettings
+  readonly #acquisition: Acquisition
+  readonly #results = new Map<string, Map<number, Draft<SharedRecords>>>()
+  #hasError = false
+  #isCancelled = false
+  /** Whether a partition has changed since this round began. */
+  #isWoken = false
+  #resume: (() => void) | undefined
+
+  constructor(
+    parts: ShareParts,
+    session: ShareSession,
+    request: ShareFetchRequest,
+    call: Call<ShareFetchResponse>,
+  ) {
+    this.#parts = parts
+    this.#session = session
+    this.#request = request
+    this.#call = call
+    this.#settings = groupSettingsOf(parts, session.group)
+    this.#acquisition = new Acquisition(parts, {
+      session,
+      request,
+      connection: call.connection,
+      settings: this.#settings,
+    })
+  }
+
+  /** Ends the call. It does not reject. */
+  async run(acked: readonly AckedTopic[]): Promise<void> {
+    const { counters, host } = this.#parts.broker
+    const { isRenewal, maxRecords, maxWaitMs } = this.#request
+    try {
+      for (const { partitions, topicId } of acked)
+        for (const { errorCode: ackErrorCode, errorMessage: ackErrorMessage, partition } of partitions)
+          this.#put({ topicId: topicId.toString('base64url'), partition }, { ackErrorCode, ackErrorMessage })
+      const deadlineMs = host.clock.monoMs() + Math.min(maxWaitMs, WAIT_MS_MAX)
+      let isDone = isRenewal || maxRecords <= 0 || this.#session.partitionCount === 0
+      while (!isDone && !this.#isCancelled) isDone = await this.#round(deadlineMs)
+      if (this.#acquisition.count > 0) counters.pullsFound++
+      else counters.pullsMissed++
+      const topics = Array.from(this.#results, ([id, results]) => ({
+        topicId: Buffer.from(id, 'base64url'),
+        partitions: [...results.values()],
+      }))
+      this.#call.respond({ lockMs: this.#settings.lockMs, topics })
+    } catch (error) {
+      this.#call.fail(error)
+    } finally {
+      this.#acquisition.release()
+      if (this.#session.fetch === this) this.#session.fetch = undefined
+    }
+  }
+
+  /** Makes it respond with what it has. */
+  cancel(): void {
+    this.#isCancelled = true
+    this.#acquisition.isOver = true
+    this.#wake()
+  }
+
+  readonly #wake = (): void => {
+    this.#isWoken = true
+    this.#resume?.()
+  }
+
+  /**
+   * Takes what is available, or else waits for a change. Each round checks the permissions again.
+   * @returns whether to respond
+   */
+  async #round(deadlineMs: number): Promise<boolean> {
+    const { broker, partitions, watches } = this.#parts
+    const all = await this.#sources()
+    if (all.some(({ shared }) => !shared.isStored)) await partitions.store(this.#session.group, SYNC_MS_MAX)
+    if (this.#isCancelled) return true
+    const sources = all.filter(({ shared }) => shared.isStored)
+    const nowMs = broker.host.clock.monoMs()
+    const isLast = nowMs >= deadlineMs || this.#hasError
+    let isWatching = true
+    const watch: QueueWatch = {
+      queues: sources.map(({ view }) => view.queue),
+      deadlineMs: sources.reduce(
+        (first, each) => Math.min(first, nowMs + (this.#acquisition.quotaWaitMs(each) || WAIT_MS_MAX)),
+        sources.length < all.length ? Math.min(deadlineMs, nowMs + SYNC_RETRY_MS) : deadlineMs,
+      ),
+      arrived: this.#wake,
+      ended: () => {
+        isWatching = false
+        this.#wake()
+      },
+    }
+    this.#isWoken = false
+    watches.add(watch)
+    for (const { shared } of sources) shared.waiters.add(this.#wake)
+    try {
+      const ready = this.#readyOf(sources, isLast)
+      if (ready.length > 0) await this.#take(ready)
+      if (isLast || this.#hasError || this.#acquisition.count > 0) return true
+      if (!this.#isWoken)
+        await new Promise<void>((resolve) => {
+          this.#resume = resolve
+        })
+      return false
+    } finally {
+      if (isWatching) watches.delete(watch)
+      for (const { shared } of sources) shared.waiters.delete(this.#wake)
+    }
+  }
+
+  /** The partitions of the session that the group may read now. */
+  async #sources(): Promise<(Source & Place)[]> {
+    const { broker } = this.#parts
+    const slices = new WorkSlices(broker.host.clock, 4096)
+    const sources: (Source & Place)[] = []
+    for (const led of this.#permitted()) {
+      const { group } = this.#session
+      if (!led.view.isReady) await led.view.whenReady()
+      if (this.#isCancelled) return []
+      const shared = this.#parts.partitions.find(group, led.view.queue) ?? (await this.#begin(led))
+      if (shared)
+        sources.push({
+          ...led,
+          shared,
+          records: [],
+          acquired: [],
+          recordsEnd: 0,
+          stretch: 1,
+          needsSingles: false,
+        })
+      if (slices.isDue()) await slices.pause()
+    }
+    return sources
+  }
+
+  *#permitted(): Generator<LedPartition & Place> {
+    const parts = this.#parts
+    const { groups } = parts.broker
+    const group = requireGroup(this.#call, this.#request.groupId ?? '', ['Sub'])
+    for (const [topicId, partitions] of groups.get(group)?.consumeEnable ? this.#session.topics : []) {
+      const topic = consumedTopic(parts, this.#call, Buffer.from(topicId, 'base64url'))
+      for (const partition of partitions) {
+        const place = { topicId, partition }
+        const led = ledPartition(parts, topic, partition, this.#settings.readsCommitted)
+        if (typeof led === 'number') this.#fail(place, led)
+        else if (!isTopicReadable(parts, this.#call, led.topic))
+          this.#fail(place, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+        else if (groups.mayRead(group, led.topic.name)) yield { ...led, ...place }
+      }
+    }
+  }
+
+  async #begin(led: LedPartition & Place): Promise<Source['shared'] | undefined> {
+    const { partitions, state } = this.#parts
+    const { group } = this.#session
+    try {
+      state.usedTopics.note(led.topic.name)
+      await partitions.begin(group, led.view, () => !this.#isCancelled && !led.topic.isDeleted)
+    } catch (error) {
+      this.#failRead(led, error)
+    }
+    return partitions.find(group, led.view.queue)
+  }
+
+  /** The partitions with available records. None while these are too few for `minBytes`, by an estimate. */
+  #readyOf(sources: readonly (Source & Place)[], isLast: boolean): (Source & Place)[] {
+    const { maxBytes, maxRecords, minBytes } = this.#request
+    // as in Kafka, only a positive limit may be exceeded by the first batch
+    if (maxBytes <= 0) return []
+    let [count, bytes] = [0, 0]
+    const ready = sources.filter((source) => {
+      try {
+        const available = this.#acquisition.survey(source)
+        count += available
+        if (available > 0 && minBytes > 1)
+          bytes += available * (source.view.queue.roughEntry(source.shared.cursor.head)?.bytes ?? minBytes)
+        return available > 0
+      } catch (error) {
+        this.#failRead(source, error)
+        return false
+      }
+    })
+    return isLast || minBytes <= 1 || bytes >= minBytes || count >= maxRecords ? ready : []
+  }
+
+  /** The partitions take turns at being first. */
+  async #take(ready: readonly (Source & Place)[]): Promise<void> {
+    const first = this.#session.turn++ % ready.length
+    for (const source of [...ready.slice(first), ...ready.slice(0, first)]) {
+      const { acquired, records } = source
+      if (this.#acquisition.isOver) return
+      try {
+        await this.#acquisition.takeFrom(source)
+      } catch (error) {
+        // the next fetch meets the error again
+        if (records.length === 0) this.#failRead(source, error)
+      }
+      if (records.length > 0) this.#put(source, { records, acquired: rangesOf(acquired) })
+    }
+  }
+
+  #failRead(led: LedPartition & Place, error: unknown): void {
+    this.#fail(led, unreadableCode(this.#parts, led.topic, led.view.queue.queueId, error))
+  }
+
+  #fail(place: Place, errorCode: number): void {
+    this.#hasError = true
+    this.#put(place, { errorCode })
+  }
+
+  #put({ partition, topicId }: Place, fields: Draft<SharedRecords>): void {
+    const results = this.#results.get(topicId) ?? new Map<number, Draft<SharedRecords>>()
+    this.#results.set(topicId, results.set(partition, { partition, ...results.get(partition), ...fields }))
+  }
+}
+
+function rangesOf(acquired: readonly number[]): SharedRecords['acquired'] {
+  return Array.from({ length: acquired.length / 3 }, (_, index) => {
+    const [firstOffset = 0, end = 0, deliveryCount = 0] = acquired.slice(3 * index, 3 * index + 3)
+    return { firstOffset, lastOffset: end - 1, deliveryCount }
+  })
+}

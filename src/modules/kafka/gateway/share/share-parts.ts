@@ -1,0 +1,77 @@
+import { SHARE_GROUPS } from '../../../../base/release.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { QueueWatches } from '../../../../broker/topics/view/queue-watches.ts'
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import { invalid } from '../admin/admin-call.ts'
+import type { KafkaCaller } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { BatchWriter } from '../fetch/batch-writer.ts'
+import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from '../fetch/readable.ts'
+import { MEMBER_ID_LENGTH_MAX } from '../groups/group-requests.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
+import { kafkaGroupOf } from '../../model/names.ts'
+import { absenceOf } from '../partitions.ts'
+import { Refusal } from '../refusal.ts'
+import { nameWithId } from '../topic-ids.ts'
+import type { SharePartitions } from './share-partitions.ts'
+
+/** What the fetches and acknowledgements of all share groups use. */
+export interface ShareParts extends GatewayParts {
+  readonly partitions: SharePartitions
+  readonly watches: QueueWatches
+  readonly writer: BatchWriter
+}
+
+/** A partition that this broker leads. */
+export interface LedPartition {
+  readonly topic: Topic
+  readonly view: QueueView
+}
+
+/** @throws Refusal below the feature level */
+export function useShareGroups({ broker: { store, topics } }: GatewayParts): void {
+  if (!store.features.allows(SHARE_GROUPS) || !topics.ids.areShared)
+    throw new Refusal(
+      ErrorCode.UNSUPPORTED_VERSION,
+      `share groups need feature level ${SHARE_GROUPS.level}. Run: ternmq cluster upgrade`,
+    )
+  store.features.use(SHARE_GROUPS)
+}
+
+export function noShareGroup(stored: string): Refusal {
+  return new Refusal(ErrorCode.GROUP_ID_NOT_FOUND, `there is no share group ${kafkaGroupOf(stored)}`)
+}
+
+/** @throws Refusal */
+export function requireMemberId(memberId: string | null): string {
+  if (memberId && memberId.length <= MEMBER_ID_LENGTH_MAX) return memberId
+  throw invalid(`a member id must have 1 to ${MEMBER_ID_LENGTH_MAX} characters`)
+}
+
+/** @returns a topic that the caller may consume, or the code of an error */
+export function consumedTopic(
+  parts: GatewayParts,
+  caller: KafkaCaller,
+  topicId: Buffer,
+): KafkaTopic | number {
+  const name = nameWithId(parts, topicId)
+  return name === undefined ? ErrorCode.UNKNOWN_TOPIC_ID : permittedTopic(parts, caller, name, ['Sub'])
+}
+
+/** @returns the partition, or the code of an error */
+export function ledPartition(
+  parts: GatewayParts,
+  found: KafkaTopic | number,
+  partition: number,
+  readsCommitted: boolean,
+): LedPartition | number {
+  if (typeof found === 'number') return found
+  const [topic, queueId] = [found.local, found.queueOf(partition)]
+  if (!topic || queueId < 0) return absenceOf(found, partition)
+  try {
+    return { topic, view: partitionView(parts.broker, topic, queueId, readsCommitted ? READ_COMMITTED : 0) }
+  } catch (error) {
+    return unreadableCode(parts, topic, queueId, error)
+  }
+}

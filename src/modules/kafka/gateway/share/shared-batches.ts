@@ -1,0 +1,86 @@
+import type { Broker } from '../../../../broker/broker.ts'
+import { pushRun, type Runs } from '../../../../broker/queues/model/runs.ts'
+import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import { inflated } from '../../../../protocol/batch/batch-compression.ts'
+import { BatchAt, BatchFlag } from '../../../../protocol/batch/batch-layout.ts'
+import { batchCompressionOf, INFLATED_BYTES_MAX } from '../../../../protocol/batch/stored-batch.ts'
+import { int64At } from '../../../../protocol/bytes/big-endian.ts'
+import { VarintReader } from '../../../../protocol/bytes/varint.ts'
+import type { BatchTarget } from '../fetch/batch-writer.ts'
+import { epochAt } from '../fetch/leader-epochs.ts'
+
+export interface SharedBatch {
+  readonly bytes: Buffer
+  readonly end: number
+  /** Those of its records that consumers get. */
+  readonly offsets: Runs
+}
+
+/** The batches of one read for a share group. */
+export class SharedBatches implements BatchTarget {
+  readonly policy: TopicPolicy
+  readonly pieces: Buffer[] = []
+  bytes = 0
+  writtenEnd: number
+  readonly #broker: Broker
+  readonly #view: QueueView
+
+  constructor(broker: Broker, view: QueueView, from: number) {
+    this.#broker = broker
+    this.#view = view
+    this.policy = broker.policies.of(view.queue.topic)
+    this.writtenEnd = from
+  }
+
+  canContinueAt(): boolean {
+    return true
+  }
+
+  leaderEpochOf(offset: number, logOffset: number): number {
+    return epochAt(this.#broker, this.#view, offset, logOffset)
+  }
+
+  /** @throws the error of a codec */
+  split(readsCommitted: boolean): SharedBatch[] {
+    const batches: SharedBatch[] = []
+    for (const piece of this.pieces)
+      for (let at = 0; at < piece.length; ) {
+        const bytes = piece.subarray(at, at + BatchAt.LEADER_EPOCH + piece.readInt32BE(at + BatchAt.LENGTH))
+        const from = int64At(bytes, BatchAt.BASE_OFFSET)
+        const end = from + bytes.readInt32BE(BatchAt.LAST_OFFSET_DELTA) + 1
+        const isHidden = this.#isHidden(bytes, end - 1, readsCommitted)
+        batches.push({ bytes, end, offsets: isHidden ? [] : offsetsIn(bytes, from, end) })
+        at += bytes.length
+      }
+    return batches
+  }
+
+  /** Unlike other consumers, those of share groups do not drop aborted records themselves. */
+  #isHidden(batch: Buffer, offset: number, readsCommitted: boolean): boolean {
+    const { queue } = this.#view
+    const attributes = batch.readInt16BE(BatchAt.ATTRIBUTES)
+    if ((attributes & BatchFlag.CONTROL) !== 0) return true
+    if (!readsCommitted || (attributes & BatchFlag.TRANSACTIONAL) === 0) return false
+    return this.#broker.producers.isAborted(queue, int64At(batch, BatchAt.PRODUCER_ID), offset)
+  }
+}
+
+/** Only a batch with gaps, as compaction leaves them, is decoded. */
+function offsetsIn(batch: Buffer, from: number, end: number): Runs {
+  const count = batch.readInt32BE(BatchAt.COUNT)
+  if (count === end - from) return [from, end]
+  const records = inflated(batchCompressionOf(batch), batch.subarray(BatchAt.RECORDS), INFLATED_BYTES_MAX)
+  const reader = new VarintReader().begin(records, 0, records.length)
+  const offsets: Runs = []
+  for (let index = 0; index < count; index++) {
+    const next = reader.varint() + reader.at
+    // the attributes and the time come before the offset
+    reader.at++
+    reader.varlong()
+    const offset = from + reader.varint()
+    pushRun(offsets, offset, offset + 1)
+    reader.at = next
+  }
+  return offsets
+}

@@ -1,0 +1,74 @@
+import { messageOf } from '../../../../base/errors.ts'
+import type { Scope } from '../../../../base/scope.ts'
+import type { Draft } from '../../../../broker/tables/catalogue/section.ts'
+import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
+import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
+import { numbered } from '../../../../cluster/topics/numbering.ts'
+import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
+import { ANNOUNCED_TOPICS, recordOf } from '../../../../protocol/catalogue/topics.ts'
+import type { TopicConfig } from '../../../../protocol/model/topic-config.ts'
+import type { LeaderParts } from '../kafka-parts.ts'
+import { isAnnounced } from '../kafka-topic.ts'
+
+const ROUND_MS = 1000
+const TOPICS_PER_ROUND = 125
+
+/** Tells the other groups of this group's streams and dead letters, because clients ask any broker for them. */
+export function announceTopics(parts: LeaderParts, scope: Scope): void {
+  const { catalogue, policies, topics } = parts.broker
+  /** The settings with which each was announced. Undefined if it has changed since. */
+  const announced = new Map<string, TopicPolicy | undefined>()
+  const changed = (name: string): void => {
+    if (isAnnounced(name)) announced.set(name, undefined)
+  }
+  const round = async (): Promise<void> => {
+    const due = [...announced.keys()]
+      .filter((name) => announced.get(name) !== policies.of(name))
+      .slice(0, TOPICS_PER_ROUND)
+    for (const name of due) {
+      if (topics.get(name)) announced.set(name, policies.of(name))
+      else announced.delete(name)
+    }
+    try {
+      if (due.length > 0)
+        await catalogue.change((draft) => due.map((name) => record(parts, draft, name)), { reach: 'here' })
+    } catch (error) {
+      parts.log.warn(
+        { error: messageOf(error) },
+        'could not show topics to the Kafka clients of other groups yet',
+      )
+      for (const name of due) changed(name)
+    }
+    if (!scope.isClosed) scope.after(ROUND_MS, () => void round())
+  }
+  for (const { name } of topics.all()) changed(name)
+  const review = (): void => {
+    const { peers } = parts.state
+    for (const [name, { shares }] of catalogue.all(ANNOUNCED_TOPICS))
+      if (shares.some(({ group }) => group === peers.own || !peers.has(group))) changed(name)
+  }
+  review()
+  const configured = (configs: readonly TopicConfig[]): void => {
+    for (const { topicName } of configs) changed(topicName)
+  }
+  scope.onClose(parts.state.peers.watch(review))
+  scope.onClose(topics.followRemovals(({ name }) => changed(name)))
+  scope.onClose(topics.follow(configured))
+  void round()
+}
+
+/** Also drops the shares of removed groups. */
+function record({ broker }: LeaderParts, draft: Draft, name: string): void {
+  const { group } = broker.catalogue
+  const [topic, before] = [broker.topics.get(name), draft.get(ANNOUNCED_TOPICS, name)]
+  const byGroup = new Map(before?.shares.map((share) => [share.group, share]))
+  if (topic) {
+    const { perm, readQueueNums: read, writeQueueNums: write } = topic.config
+    byGroup.set(group, { group, read, write, perm, id: idOf(topic) })
+  } else byGroup.delete(group)
+  const shares = [...byGroup.values()].filter((share) => draft.get(GROUPS, share.group))
+  const configs = topic ? recordOf(broker.policies.of(name).configs) : before?.configs
+  const id = shares[0]?.id
+  if (id !== undefined) draft.set(ANNOUNCED_TOPICS, name, numbered(before, { id, shares, configs }))
+  else if (before) draft.delete(ANNOUNCED_TOPICS, name)
+}

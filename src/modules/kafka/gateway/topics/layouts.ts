@@ -1,0 +1,36 @@
+// Which groups may get the partitions that a Kafka client asks for.
+
+import { lowestOf } from '../../../../base/lists.ts'
+import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
+import { groupsWithPort } from '../cluster/entry.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { replicaIdsOf } from './cluster-calls.ts'
+
+/** The fewest brokers that one of these groups has. The catalogue knows those of a group that is down. */
+export function copiesOf({ broker, cluster }: GatewayParts, groups: readonly string[]): number {
+  const countOf = (group: string): number =>
+    replicaIdsOf(cluster.viewOf(group)).length || broker.catalogue.get(GROUPS, group)?.members.length || 1
+  return lowestOf(Array.from(new Set(groups), countOf))
+}
+
+export function groupsWithCopies(parts: GatewayParts, copiesMin: number): string[] {
+  return groupsWithPort(parts).filter((group) => copiesOf(parts, [group]) >= copiesMin)
+}
+
+/**
+ * The group of the first broker of each assignment. Undefined unless each new partition names a group with enough
+ * brokers: scripts often have the ids of a former cluster.
+ */
+export function assignedGroups(
+  { cluster, state }: GatewayParts,
+  assignments: readonly { readonly brokerIds: readonly number[] }[],
+  addedCount: number,
+): string[] | undefined {
+  if (assignments.length !== addedCount) return undefined
+  const all = state.peers.groups.map((group) => ({ group, ids: replicaIdsOf(cluster.viewOf(group)) }))
+  const groups = assignments.flatMap(
+    ({ brokerIds }) =>
+      all.find(({ ids }) => ids.length >= brokerIds.length && ids.includes(brokerIds[0] ?? -1))?.group ?? [],
+  )
+  return groups.length === addedCount ? groups : undefined
+}

@@ -1,0 +1,345 @@
+import type { Action } from '../../../../auth/policy.ts'
+import { MqError, messageOf } from '../../../../base/errors.ts'
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import { TopicPending } from '../../../../broker/tables/metadata/topic-pending.ts'
+import { firstSettingsOf } from '../../../../broker/retention/record-time-setting.ts'
+import { pinOf } from '../../../../protocol/catalogue/pins.ts'
+import type { KafkaNode } from '../../../../protocol/model/kafka-nodes.ts'
+import { isRetryTopic } from '../../../../protocol/model/names.ts'
+import {
+  AclOperation,
+  authorizedOperations,
+  clusterOperationsOf,
+  type OperationTable,
+  operationsIn,
+} from '../authorized-operations.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
+import { groupsWithPort } from '../cluster/entry.ts'
+import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
+import { type Encoded, encode, orEncoded } from '../codec/encoded.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import {
+  array,
+  between,
+  bool,
+  type Draft,
+  int16,
+  int32,
+  nullable,
+  since,
+  string,
+  struct,
+  uuid,
+  type ValueOf,
+  withDefault,
+} from '../codec/schema.ts'
+import type { GatewayParts, GroupView, KafkaCluster } from '../kafka-parts.ts'
+import { type KafkaTopic, topicNamesOf, topicOf } from '../kafka-topic.ts'
+import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../../model/names.ts'
+import { findTopic, isTopic, isVisible } from '../partitions.ts'
+import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
+import { controllerIdOf, leaderIdOf, nodeFor, replicaIdsOf } from './cluster-calls.ts'
+import { clusterIdOf } from './cluster-id.ts'
+import { isBeyondReach } from './each-item.ts'
+import { nameIn, type TopicReference } from './topic-reference.ts'
+
+/** Any of them lets a user see a topic. */
+export const SEEING: readonly Action[] = ['Pub', 'Sub', 'Get', 'List', 'Create', 'Update', 'Delete']
+
+const OPERATIONS: OperationTable = [
+  [AclOperation.READ, ['Sub']],
+  [AclOperation.WRITE, ['Pub']],
+  [AclOperation.CREATE, ['Create']],
+  [AclOperation.DELETE, ['Delete']],
+  [AclOperation.ALTER | AclOperation.ALTER_CONFIGS, ['Update']],
+  [AclOperation.DESCRIBE | AclOperation.DESCRIBE_CONFIGS, SEEING],
+]
+
+const MAY_CREATE_SINCE = 4
+
+/** How long a response waits for the catalogue. Later responses of its connection wait too, and clients ask again. */
+const CREATION_MS_MAX = 500
+
+const topicEntry = struct({
+  errorCode: int16,
+  name: nullable(string),
+  topicId: since(10, uuid),
+  isInternal: since(1, bool),
+  partitions: array(
+    struct({
+      errorCode: int16,
+      partition: int32,
+      leaderId: int32,
+      leaderEpoch: since(7, withDefault(int32, -1)),
+      replicas: array(int32),
+      inSyncReplicas: array(int32),
+      offlineReplicas: since(5, array(int32)),
+    }),
+  ),
+  authorizedOperations: since(8, authorizedOperations),
+})
+
+export const Metadata = defineApi({
+  key: 3,
+  name: 'Metadata',
+  versionMin: 0,
+  // librdkafka parses a response into four times its size. Before version 10 that is too little for short names
+  versionMax: 12,
+  versionMaxWithoutIds: 9,
+  flexibleSince: 9,
+  request: struct({
+    topics: nullable(array(struct({ topicId: since(10, uuid), name: nullable(string) }))),
+    mayCreate: since(MAY_CREATE_SINCE, withDefault(bool, true)),
+    includeClusterOperations: between(8, 10, bool),
+    includeTopicOperations: since(8, bool),
+  }),
+  response: struct({
+    throttleTimeMs: since(3, int32),
+    brokers: array(struct({ id: int32, host: string, port: int32, rack: since(1, nullable(string)) })),
+    clusterId: since(2, nullable(string)),
+    controllerId: since(1, withDefault(int32, -1)),
+    topics: array(orEncoded(topicEntry)),
+    authorizedOperations: between(8, 10, authorizedOperations),
+  }),
+})
+
+type Request = RequestOf<typeof Metadata>
+type Response = Draft<ResponseOf<typeof Metadata>>
+type Entry = Draft<ValueOf<typeof topicEntry>>
+type Partition = Draft<ValueOf<typeof topicEntry>['partitions'][number]>
+
+const LOST: Partition = { errorCode: ErrorCode.LEADER_NOT_AVAILABLE, leaderId: -1 }
+
+export function metadataHandler(parts: GatewayParts): AnyHandler {
+  const { broker } = parts
+  const lists = new TopicLists(parts)
+  // A topic that is lost with its Raft leader gets another id, and franz-go never accepts that
+  let topicsCommitted: Promise<void> | undefined
+  broker.topics.follow((changed) => {
+    if (parts.cluster.isLeader && changed.length > 0) topicsCommitted = broker.replication?.committed?.()
+  })
+  return defineHandler({
+    api: Metadata,
+    role: 'any',
+    permissions: 'perItem',
+    audit: 'none',
+    skipsBarrier: true,
+    // All must list the same brokers. librdkafka drops one that a response lacks, and does not repeat its requests there
+    prefersLeader: () => true,
+    handle: async (request, call) => {
+      const entries = await lists.entriesOf(request, call)
+      await topicsCommitted
+      return {
+        ...responseOf(parts, entries, call),
+        ...(isForTool(request, call) && {
+          brokers: runningNodesOf(parts.cluster).map((node) => nodeFor(call, node)),
+        }),
+        ...(request.includeClusterOperations && { authorizedOperations: clusterOperationsOf(parts, call) }),
+      }
+    },
+    refuse: ({ topics }, { errorCode }, caller) =>
+      responseOf(parts, topics?.map((topic) => ({ ...topic, errorCode })) ?? [], caller),
+  })
+}
+
+function responseOf(parts: GatewayParts, topics: Response['topics'], caller: KafkaCaller): Response {
+  const { cluster } = parts
+  const clusterId = clusterIdOf(parts) ?? null
+  const brokers = cluster.nodes.map((node) => nodeFor(caller, node))
+  return { brokers, clusterId, controllerId: controllerIdOf(parts), topics }
+}
+
+/**
+ * Java's admin client asks like this before it calls each broker, as for a list of groups, and fails if one is down.
+ * librdkafka, which must keep such a broker for a while, clears `mayCreate` when it asks for no topic.
+ */
+function isForTool({ mayCreate, topics }: Request, { version }: KafkaCaller): boolean {
+  return version >= MAY_CREATE_SINCE && mayCreate && topics?.length === 0
+}
+
+function runningNodesOf({ downIds = [], nodes }: KafkaCluster | GroupView): KafkaNode[] {
+  return nodes.filter(({ id }) => !downIds.includes(id))
+}
+
+function withOperations(entry: Entry, caller: KafkaCaller): Entry {
+  const { errorCode, name } = entry
+  if (errorCode || !name) return entry
+  return {
+    ...entry,
+    authorizedOperations: operationsIn(OPERATIONS, (anyOf) => caller.mayUseTopic(name, anyOf, true)),
+  }
+}
+
+/** What all partitions of a group have in common. */
+function leadershipOf(view: GroupView): Partition {
+  const leaderId = leaderIdOf(view)
+  return {
+    errorCode: leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
+    leaderId,
+    // the leader can return with the same epoch, and librdkafka 2.6 takes a new leader only with a higher one
+    leaderEpoch: leaderId < 0 ? -1 : view.leaderEpoch,
+    replicas: replicaIdsOf(view),
+    inSyncReplicas: runningNodesOf(view)
+      .filter(({ isInSync }) => isInSync)
+      .map(({ id }) => id),
+    offlineReplicas: view.downIds,
+  }
+}
+
+/** Describes topics in slices, because a client may ask for all. */
+class TopicLists {
+  readonly #parts: GatewayParts
+
+  constructor(parts: GatewayParts) {
+    this.#parts = parts
+  }
+
+  async entriesOf(
+    { includeTopicOperations, mayCreate, topics }: Request,
+    caller: KafkaCaller,
+  ): Promise<Encoded[]> {
+    const { broker } = this.#parts
+    const { clock } = broker.host
+    const slices = new WorkSlices(clock)
+    const entries: Encoded[] = []
+    const add = async (entry: Entry | undefined): Promise<void> => {
+      const shown = entry && includeTopicOperations ? withOperations(entry, caller) : entry
+      if (shown) entries.push(encode(Metadata, caller.version, topicEntry, shown))
+      if (slices.isDue(1 + (entry?.partitions?.length ?? 0))) await slices.pause()
+    }
+    if (topics === null || (topics.length === 0 && caller.version === 0)) {
+      const all = topicNamesOf(broker).filter((name) => !broker.topics.isSystem(name) && !isRetryTopic(name))
+      await this.#prepare(all, slices)
+      for (const stored of all) await add(this.#listed(stored, caller))
+      return entries
+    }
+    const names = new Set<string>()
+    const byId = new Map<string, TopicReference>()
+    for (const topic of topics) {
+      const name = nameIn(topic)
+      if (name !== undefined) names.add(name)
+      else byId.set(topic.topicId.toString('hex'), topic)
+      if (slices.isDue()) await slices.pause()
+    }
+    if (byId.size > 0) await indexingIds(this.#parts)
+    const identified = [...byId.values()].map(({ topicId }) => nameWithId(this.#parts, topicId))
+    await this.#prepare([...storedTopicsOf([...names, ...identified])], slices)
+    for (const reference of byId.values()) {
+      const entry = this.#identified(reference, caller)
+      if (entry.name) names.delete(entry.name)
+      await add(entry)
+    }
+    for await (const entry of this.#allNamed(names, mayCreate, caller)) await add(entry)
+    return entries
+  }
+
+  /** Finds the leaders, and has queues numbered that an adoption or a drain has added. */
+  async #prepare(stored: readonly string[], slices: WorkSlices): Promise<void> {
+    const { broker, cluster } = this.#parts
+    await cluster.lookUp?.(stored)
+    const { shared } = broker.definitions
+    if (!shared || !cluster.isLeader) return
+    let numbering: Promise<void> | undefined
+    for (const name of stored) {
+      const topic = topicOf(broker, name)
+      if (topic?.isNumbered === false && !cluster.isElsewhere(name)) numbering = shared.pins.number(name)
+      if (slices.isDue(1 + (topic?.count ?? 0))) await slices.pause()
+    }
+    if (numbering) await broker.scope.sleep(CREATION_MS_MAX, numbering)
+    await cluster.whenEpochsReached?.(stored)
+  }
+
+  async *#allNamed(
+    names: Iterable<string>,
+    mayCreate: boolean,
+    caller: KafkaCaller,
+  ): AsyncGenerator<Entry | undefined> {
+    const pending = new Map<string, Promise<unknown>>()
+    for (const name of names) {
+      const entry = this.#named(name, caller)
+      const isMissing = mayCreate && entry.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      yield isMissing ? this.#create(name, caller, pending) : entry
+    }
+    if (pending.size > 0) await this.#parts.broker.scope.sleep(CREATION_MS_MAX, Promise.all(pending.values()))
+    if (pending.size > 0) await this.#parts.cluster.whenEpochsReached?.([...storedTopicsOf(pending.keys())])
+    for (const name of pending.keys()) yield this.#named(name, caller)
+  }
+
+  /** Undefined if the client cannot use the topic. */
+  #listed(stored: string, caller: KafkaCaller): Entry | undefined {
+    const { broker, cluster } = this.#parts
+    const [name, topic] = [kafkaTopicOf(stored), topicOf(broker, stored)]
+    if (name === undefined || !topic || !isVisible(topic)) return undefined
+    if (broker.mappings.get(topic.name) || cluster.isElsewhere(topic.name)) return undefined
+    return caller.mayUseTopic(name, SEEING, true) ? this.#described(name, topic) : undefined
+  }
+
+  /** A refusal does not reveal the name. */
+  #identified(reference: TopicReference, caller: KafkaCaller): Entry {
+    const name = nameWithId(this.#parts, reference.topicId)
+    // a replica can be behind
+    const unknown = this.#parts.cluster.isLeader ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.LEADER_NOT_AVAILABLE
+    const entry: Entry = name === undefined ? { errorCode: unknown } : this.#named(name, caller)
+    return entry.errorCode ? { ...entry, ...reference } : entry
+  }
+
+  #named(name: string, caller: KafkaCaller): Entry {
+    if (!caller.mayUseTopic(name, SEEING)) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
+    const found = findTopic(this.#parts, name)
+    return isTopic(found) ? this.#described(name, found) : { name, errorCode: found.errorCode }
+  }
+
+  /**
+   * The rules are those for the first message of a RocketMQ producer.
+   * @returns undefined if it has added the topic to `pending`
+   */
+  #create(name: string, caller: KafkaCaller, pending: Map<string, Promise<unknown>>): Entry | undefined {
+    const { broker, log, settings, state } = this.#parts
+    const { topics } = broker
+    const stored = storedTopicOf(name) as string
+    const missing = { name, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+    if (!caller.mayUseTopic(name, ['Pub', 'Create'], true) || !broker.settings.autoCreateTopicEnable)
+      return missing
+    if (isBeyondReach(this.#parts, stored)) return missing
+    const failed = (error: unknown): Entry => {
+      log.warn({ topic: stored, reason: messageOf(error) }, 'could not create a topic for a Kafka client')
+      return missing
+    }
+    try {
+      topics.checkName(stored)
+      const configs = firstSettingsOf(broker.store.features)
+      topics.createWith(stored, {
+        configs,
+        count: settings.kafkaNumPartitions,
+        groups: groupsWithPort(this.#parts),
+        hasWholeBatches: state.topicForms.defaultOf(undefined, settings),
+      })
+      if (configs.size > 0) broker.policies.set(stored, configs)
+      state.topicCreated(stored, settings)
+      return this.#named(name, caller)
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      if (!(error instanceof TopicPending)) return failed(error)
+      pending.set(name, error.created.then(() => state.topicCreated(stored, settings)).catch(failed))
+      return undefined
+    }
+  }
+
+  #described(name: string, topic: KafkaTopic): Entry {
+    const { broker, cluster } = this.#parts
+    // the first producers must not hash their keys over a part of the partitions
+    if (!topic.isNumbered && !pinOf(broker.catalogue, topic.name, topic.entry))
+      return { name, errorCode: ErrorCode.LEADER_NOT_AVAILABLE }
+    const leaderships = new Map(topic.groups.map((group) => [group, leadershipOf(cluster.viewOf(group))]))
+    const partitions = Array.from({ length: topic.count }, (_, partition) => ({
+      ...(topic.isLost(partition) ? LOST : leaderships.get(topic.placeOf(partition)?.group ?? '')),
+      partition,
+    }))
+    if (partitions.some(({ partition }) => topic.isLost(partition)))
+      this.#parts.log.warn(
+        { topic: topic.name },
+        'partitions have lost their queues. Delete the topic, or add queues with ternmq topic create',
+      )
+    return { name, topicId: topicIdOf(this.#parts, topic), partitions }
+  }
+}

@@ -1,0 +1,161 @@
+import { MqError } from '../../../../base/errors.ts'
+import { checkRecordTime, isByRecordTime } from '../../../../broker/retention/record-time-setting.ts'
+import { KAFKA_EFFECTS, kafkaNoteOf } from '../kafka-setting-effects.ts'
+import {
+  checkedKafkaSetting,
+  checkWithoutBucket,
+  KAFKA_SETTINGS,
+  kafkaRuleOf,
+} from '../../../../protocol/model/kafka-settings.ts'
+import { LOCAL_MARK, REMOTE_STORAGE } from '../../../../protocol/model/remote-storage.ts'
+import { BY_RECORD_TIME } from '../../../../protocol/model/reserve-time.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import type { KafkaTopic } from '../kafka-topic.ts'
+import { Refusal } from '../refusal.ts'
+import { sizeCeilingOf } from '../size-ceiling.ts'
+
+/** Kafka's numbers for the origins of values. */
+export const ConfigSource = { TOPIC: 1, BROKER: 4, DEFAULT: 5, GROUP: 8 } as const
+
+/** Kafka's ranges. `checkedConfig` accepts more, because stores and files of older releases may have other levels. */
+const LEVEL_RANGES = [
+  ['compression.gzip.level', 1, 9],
+  ['compression.lz4.level', 1, 17],
+  ['compression.zstd.level', -131_072, 22],
+] as const
+
+export interface ConfigEntry {
+  readonly name: string
+  readonly value: string
+  readonly source: number
+  readonly type: number
+  readonly isReadOnly?: boolean
+}
+
+/** @throws Refusal instead of an MqError */
+export function asInvalidConfig<Result>(check: () => Result): Result {
+  try {
+    return check()
+  } catch (error) {
+    return throwInvalidConfig(error)
+  }
+}
+
+export function throwInvalidConfig(error: unknown): never {
+  throw error instanceof MqError ? new Refusal(ErrorCode.INVALID_CONFIG, error.message) : error
+}
+
+/**
+ * Returns a value as it is stored.
+ * @throws Refusal
+ */
+export function checkedConfig(name: string, given: string | null): string {
+  return asInvalidConfig(() => checkedKafkaSetting(name, given))
+}
+
+/** @throws Refusal if there is no such setting */
+export function configOf(
+  { broker, settings }: GatewayParts,
+  own: ReadonlyMap<string, string>,
+  name: string,
+): ConfigEntry {
+  const { fallback, type } = asInvalidConfig(() => kafkaRuleOf(name))
+  const value = own.get(name)
+  if (
+    name === REMOTE_STORAGE &&
+    broker.store.isTiered &&
+    !own.has(LOCAL_MARK) &&
+    value?.toLowerCase() !== 'true'
+  )
+    return { name, value: 'true', type, source: ConfigSource.DEFAULT }
+  // new topics have it unasked, and tools such as Terraform would try to remove a setting of the topic
+  if (name === BY_RECORD_TIME && isByRecordTime(own))
+    return { name, value: 'true', type, source: ConfigSource.DEFAULT }
+  if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
+  // the broker's time does not limit a topic that is compacted, or is never cleaned
+  if (name === 'retention.ms' && /compact|^$/.test(own.get('cleanup.policy') ?? 'delete'))
+    return { name, value: '-1', type, source: ConfigSource.DEFAULT }
+  const [{ maxMessageSize }, fileReservedHours] = [broker.settings, broker.store.keptMs / 3_600_000]
+  const { kafkaMinInsyncReplicas } = settings
+  const byDefault =
+    typeof fallback === 'string'
+      ? fallback
+      : String(fallback({ maxMessageSize, fileReservedHours, kafkaMinInsyncReplicas }))
+  return { name, value: byDefault, type, source: ConfigSource.DEFAULT }
+}
+
+/**
+ * Refuses a new value that this broker would not fulfil, or that Kafka refuses. A stored one may stay, so that other
+ * settings can change.
+ * @throws Refusal
+ */
+export function checkFulfilled(
+  { broker }: GatewayParts,
+  next: ReadonlyMap<string, string>,
+  before?: ReadonlyMap<string, string>,
+): void {
+  asInvalidConfig(() => checkRecordTime(broker.store.features, before, next))
+  if (!broker.store.isTiered) asInvalidConfig(() => checkWithoutBucket(next))
+  const bytesMax = sizeCeilingOf(broker)
+  const value = next.get('max.message.bytes')
+  if (Number(value) > bytesMax && value !== before?.get('max.message.bytes'))
+    throw new Refusal(
+      ErrorCode.INVALID_CONFIG,
+      `max.message.bytes must be at most ${bytesMax}, got ${value}. A record must fit into one RocketMQ frame and one log file`,
+    )
+  for (const [name, min, max] of LEVEL_RANGES) {
+    const level = next.get(name)
+    // the default of gzip is outside its range
+    if (level === before?.get(name) || level === kafkaRuleOf(name).fallback) continue
+    if (Number(level) < min || Number(level) > max)
+      throw new Refusal(ErrorCode.INVALID_CONFIG, `${name} must be from ${min} to ${max}, got ${level}`)
+  }
+}
+
+/** The settings that a topic has of its own. */
+export function ownConfigsOf(
+  { broker }: GatewayParts,
+  { entry, local, name }: KafkaTopic,
+): ReadonlyMap<string, string> {
+  return local ? broker.policies.of(name).configs : new Map(Object.entries(entry?.configs ?? {}))
+}
+
+/** Null for a value that is enforced. */
+export function documentationOf({ broker }: GatewayParts, { name, value }: ConfigEntry): string | null {
+  const note = KAFKA_EFFECTS.get(name)?.note ?? kafkaNoteOf(name, value, sizeCeilingOf(broker))
+  return note ? `In TernMQ, ${name} ${note}.` : null
+}
+
+/**
+ * Returns all settings of a topic that has these of its own.
+ * @param topic its stored name; undefined if it is about to be created
+ */
+export function allConfigsOf(
+  parts: GatewayParts,
+  own: ReadonlyMap<string, string>,
+  topic?: string,
+): ConfigEntry[] {
+  const { settings, state } = parts
+  const added = new Map([
+    ['ternmq.key.index', settings.kafkaKeyIndex],
+    [BY_RECORD_TIME, false],
+    ['ternmq.whole.batches', state.topicForms.defaultOf(topic, settings)],
+  ])
+  return Array.from(KAFKA_SETTINGS.keys(), (name) => {
+    const entry = configOf(parts, own, name)
+    if (!added.has(name)) return entry
+    // Kafka refuses these names, and MirrorMaker copies each setting that is not read-only
+    return { ...entry, value: own.get(name) ?? String(added.get(name)), isReadOnly: true }
+  })
+}
+
+/**
+ * Checks a whole list of settings.
+ * @throws Refusal
+ */
+export function checkedConfigs(
+  given: readonly { readonly name: string; readonly value: string | null }[],
+): Map<string, string> {
+  return new Map(given.map(({ name, value }) => [name, checkedConfig(name, value)]))
+}

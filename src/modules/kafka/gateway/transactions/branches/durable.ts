@@ -1,0 +1,62 @@
+import { MqError } from '../../../../../base/errors.ts'
+import type { Broker } from '../../../../../broker/broker.ts'
+import type { SlaveQuorum } from '../../../../../broker/topics/replication/confirmations.ts'
+import type { AppendOutcome } from '../../../../../broker/send/message-sender.ts'
+
+const WAIT_MS_MAX = 4000
+
+/** Time for slaves that are connected, but that no setting requires. */
+const SLAVES_MS_MAX = 1000
+
+/**
+ * Waits until no power loss or failover takes back what the log has confirmed, whatever the flush mode is. Another
+ * group may rely on a record only then.
+ * @param minCopies for a master, like `min.insync.replicas`
+ * @throws MqError flushTimeout, replicaTimeout
+ */
+export async function whenDurable(broker: Broker, minCopies = 1): Promise<void> {
+  const kept = broker.store.copyRule?.whenKept?.()
+  const outcome = await (kept ? inTime(broker, kept) : syncedAndCopied(broker, minCopies))
+  if (outcome !== 'stored') throw new MqError(outcome, 'the state of a Kafka transaction is not durable yet')
+}
+
+/** Whether producers get their results before a sync, and wait for no more copies than a stored record has. */
+export function isLazy({ confirmations, store }: Broker, minCopies = 1): boolean {
+  const isUnsynced = store.copyRule?.isLazy ?? store.settings.flushDiskType === 'ASYNC_FLUSH'
+  return isUnsynced && confirmations.copiesFor(minCopies) === confirmations.usualCopies
+}
+
+async function inTime({ scope }: Broker, kept: Promise<void>): Promise<AppendOutcome> {
+  let outcome: AppendOutcome = 'flushTimeout'
+  await scope.sleep(
+    WAIT_MS_MAX,
+    kept.then(() => {
+      outcome = 'stored'
+    }),
+  )
+  return outcome
+}
+
+async function syncedAndCopied(
+  { confirmations, host, store }: Broker,
+  minCopies: number,
+): Promise<AppendOutcome> {
+  const [end, nowMs] = [store.confirmedEnd, host.clock.monoMs()]
+  const wait = (msMax: number, copies: number, quorum?: SlaveQuorum): Promise<AppendOutcome> =>
+    new Promise((ended) =>
+      confirmations.wait({
+        end,
+        copies,
+        quorum,
+        needsSync: true,
+        dueMs: nowMs + msMax,
+        isWanted: () => true,
+        ended,
+      }),
+    )
+  const [outcome] = await Promise.all([
+    wait(WAIT_MS_MAX, confirmations.copiesFor(minCopies)),
+    ...confirmations.caughtUpIds.map((id) => wait(SLAVES_MS_MAX, 1, { replicaIds: [id], missingMax: 0 })),
+  ])
+  return outcome
+}

@@ -1,0 +1,186 @@
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
+import { isLibrdkafka } from '../client-kinds.ts'
+import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import {
+  array,
+  type Draft,
+  exactInt64,
+  int16,
+  int32,
+  int64,
+  nullable,
+  since,
+  string,
+  struct,
+  withDefault,
+} from '../codec/schema.ts'
+import { requireGroup } from '../groups/group-access.ts'
+import type { GroupCoordinator } from '../groups/group-coordinator.ts'
+import { OFFSET_METADATA_LENGTH_MAX } from '../groups/offset-commit.ts'
+import { adoptGroup, refuseRocketMqGroup } from '../groups/owned-offsets.ts'
+import { defineQuestion, NOTHING } from '../groups/owner-questions.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { Refusal } from '../refusal.ts'
+import type { PendingOffset } from '../../model/transaction-state.ts'
+import { queuesOf } from './add-to-transaction.ts'
+import { CALL_MS, type Owned, termOf } from './branches/branch-calls.ts'
+import { type Coordinator, fencedByVersion, requireId } from './coordinator.ts'
+import { addOffsets, OFFSETS } from './passed-offsets.ts'
+
+export const TxnOffsetCommit = defineApi({
+  key: 28,
+  name: 'TxnOffsetCommit',
+  versionMin: 0,
+  versionMax: 4,
+  flexibleSince: 3,
+  request: struct({
+    transactionalId: string,
+    groupId: string,
+    producerId: int64,
+    producerEpoch: int16,
+    generation: since(3, withDefault(int32, -1)),
+    memberId: since(3, string),
+    instanceId: since(3, nullable(string)),
+    topics: array(
+      struct({
+        name: string,
+        partitions: array(
+          struct({
+            partition: int32,
+            offset: exactInt64,
+            leaderEpoch: since(2, withDefault(int32, -1)),
+            metadata: nullable(string),
+          }),
+        ),
+      }),
+    ),
+  }),
+  response: struct({
+    throttleTimeMs: int32,
+    topics: array(
+      struct({ name: string, partitions: array(struct({ partition: int32, errorCode: int16 })) }),
+    ),
+  }),
+})
+
+/** An owner of offsets refuses it if the members may have read messages that it has lost. */
+const CONFIRM = defineQuestion({ name: 'transaction', ask: NOTHING, answer: NOTHING, isSoft: true })
+
+type Request = RequestOf<typeof TxnOffsetCommit>
+type Response = Draft<ResponseOf<typeof TxnOffsetCommit>>
+type Item = Request['topics'][number]['partitions'][number]
+
+/**
+ * Adds offsets to a transaction, if its consumer is a member of the group's present generation (KIP-447). The request
+ * comes to the coordinator of that group, which passes it to the coordinator of the transaction.
+ */
+export function txnOffsetCommit(
+  parts: GatewayParts,
+  coordinator: Coordinator,
+  groups: GroupCoordinator,
+): AnyHandler {
+  const { peers, producerIds, slots } = parts.state
+  groups.owners.serve(CONFIRM, (group) => {
+    refuseRocketMqGroup(parts, group)
+    adoptGroup(parts, group)
+    return {}
+  })
+  const commit = async (request: Request, call: KafkaCaller): Promise<Response> => {
+    const { producerEpoch, producerId, transactionalId } = request
+    requireId(parts, call, transactionalId)
+    const group = requireGroup(call, request.groupId, ['Sub'])
+    slots.refuseUnlessServed(group)
+    coordinator.refuseOvertaken(`offsets ${group}`, request, call)
+    const checkMember = (): void => {
+      const error = groups.checkCommit(group, request, true)
+      if (error !== 'NONE')
+        throw new Refusal(ErrorCode[error], `group ${group} refuses the offsets: ${error}`)
+    }
+    const { offsets, response } = offsetsOf(parts, call, request, group)
+    const order = peers.isMember
+      ? { group, term: termOf(parts, group), count: producerIds.stamp() }
+      : undefined
+    const passed = {
+      transactionalId,
+      producerId,
+      producerEpoch,
+      clientId: call.clientId,
+      group,
+      offsets,
+      order,
+    }
+    // RocketMQ's consumers may have created the group at other brokers
+    if (peers.groups.length > 1 && !groups.exists(group)) await groups.surveyed(group, checkMember)
+    const holder = slots.ownerOf(transactionalId)
+    const owners = new Map(
+      offsets.flatMap(({ owner }) => (owner === peers.own ? [] : [[owner, {}] as const])),
+    )
+    if (holder === peers.own)
+      await coordinator.withId(
+        transactionalId,
+        call,
+        (state) => addOffsets(coordinator, state, passed, checkMember),
+        'content',
+      )
+    else {
+      checkMember()
+      await peers.call(holder, OFFSETS, passed, 2 * CALL_MS)
+    }
+    // not earlier: only from now on a loss at an owner ends the branch
+    if (owners.size > 0) await groups.owners.askEach(CONFIRM, group, owners)
+    // a new generation may have read the old offsets before these became pending. The producer must abort then
+    if (holder !== peers.own || owners.size > 0) checkMember()
+    return response
+  }
+  return defineHandler({
+    api: TxnOffsetCommit,
+    role: 'coordinator',
+    permissions: 'perItem',
+    audit: 'none',
+    handle: commit,
+    refuse: (request, { errorCode }, caller) => responseOf(request, () => () => codeFor(errorCode, caller)),
+  })
+}
+
+/** Returns the valid offsets of a request, and its response if they are stored. */
+function offsetsOf(
+  parts: GatewayParts,
+  caller: KafkaCaller,
+  request: Request,
+  group: string,
+): { offsets: Owned<PendingOffset>[]; response: Response } {
+  const offsets: Owned<PendingOffset>[] = []
+  const response = responseOf(request, (name) => {
+    const queueOf = queuesOf(parts, caller, name, 'Sub')
+    return ({ leaderEpoch, metadata, offset: given, partition }) => {
+      const queue = queueOf(partition)
+      if (typeof queue === 'number') return queue
+      if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX) return ErrorCode.OFFSET_METADATA_TOO_LARGE
+      const offset = parts.state.kafkaOffsets.storedFormOf(given < 0 ? -1 : given)
+      offsets.push({ ...queue, group, ...offset, leaderEpoch, metadata: metadata ?? '', sentAt: 0 })
+      return ErrorCode.NONE
+    }
+  })
+  return { offsets, response }
+}
+
+function codeFor(errorCode: number, caller: KafkaCaller): number {
+  // in this call, the first code is fatal for Java's client. After the second it aborts, and gets the first from its next call
+  if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID && !isLibrdkafka(caller.connection))
+    return ErrorCode.ILLEGAL_GENERATION
+  // no version of this call has PRODUCER_FENCED
+  return fencedByVersion(errorCode, caller, Number.POSITIVE_INFINITY)
+}
+
+function responseOf({ topics }: Request, codesOf: (name: string) => (item: Item) => number): Response {
+  return {
+    topics: topics.map(({ name, partitions }) => {
+      const codeOf = codesOf(name)
+      return {
+        name,
+        partitions: partitions.map((item) => ({ partition: item.partition, errorCode: codeOf(item) })),
+      }
+    }),
+  }
+}

@@ -1,0 +1,107 @@
+import { forEachInSteps, StepRunner, type Steps } from '../../../../base/steps.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { KafkaConnection } from '../kafka-connection.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { Refusal } from '../refusal.ts'
+import { ID_BYTES } from '../../model/producer-transactions.ts'
+import type { TransactionState } from '../../model/transaction-state.ts'
+
+/** The part of the limit that one search frees. */
+const FREED_PART = 0.01
+
+/**
+ * Enforces `kafkaTransactionalIdsMax` by deleting the oldest finished ids. Some programs take a new id for each
+ * transaction. They must not evict an idle producer, so the latest id of each open connection stays.
+ */
+export class IdLimit {
+  readonly #parts: GatewayParts
+  readonly #runner: StepRunner
+  readonly #latest = new Map<KafkaConnection, string>()
+  /** New ids that are on their way to the log. */
+  #addingCount = 0
+  /** Recent commits that the last search could not delete yet. They do not count, and the next search finds them again. */
+  #postponedCount = 0
+  /** Concurrent requests share one search. */
+  #search: Promise<boolean> | undefined
+
+  constructor(parts: GatewayParts) {
+    this.#parts = parts
+    this.#runner = new StepRunner(parts.broker.host.clock)
+  }
+
+  /** @param connection must be open */
+  used(id: string, connection: KafkaConnection): void {
+    this.#latest.set(connection, id)
+  }
+
+  connectionClosed(connection: KafkaConnection): void {
+    this.#latest.delete(connection)
+  }
+
+  /**
+   * Calls `add` when there is room for a new id.
+   * @throws Refusal POLICY_VIOLATION, MqError shuttingDown
+   */
+  async withRoom(add: () => Promise<TransactionState>): Promise<TransactionState> {
+    while (this.#isFull) {
+      this.#search ??= this.#runner.run(this.#freeing()).finally(() => {
+        this.#search = undefined
+      })
+      if (!(await this.#search) && this.#isFull)
+        throw new Refusal(
+          ErrorCode.POLICY_VIOLATION,
+          `all ${this.#countMax} transactional ids are in use. Raise kafkaTransactionalIdsMax or memoryBytesMax`,
+        )
+    }
+    this.#addingCount++
+    try {
+      return await add()
+    } finally {
+      this.#addingCount--
+    }
+  }
+
+  stop(): void {
+    this.#runner.stop()
+  }
+
+  get #isFull(): boolean {
+    return this.#excess >= this.#postponedCount
+  }
+
+  get #excess(): number {
+    return this.#parts.state.producerTransactions.all.size + this.#addingCount - this.#countMax
+  }
+
+  get #countMax(): number {
+    const { broker, settings } = this.#parts
+    return Math.min(settings.kafkaTransactionalIdsMax, Math.floor(broker.memory.cacheBytesMax / ID_BYTES))
+  }
+
+  /** @returns whether another search may find more */
+  *#freeing(): Steps<boolean> {
+    const { log } = this.#parts
+    const { producerTransactions: transactions } = this.#parts.state
+    const wantedCount = this.#excess + Math.ceil(this.#countMax * FREED_PART)
+    const spared = new Set(this.#latest.values())
+    let oldest: TransactionState[] = []
+    const trim = (): void => {
+      oldest = oldest.sort((a, b) => a.changedMs - b.changedMs).slice(0, wantedCount)
+    }
+    yield* forEachInSteps(transactions.all.values(), (state) => {
+      if (spared.has(state.id) || !transactions.isFinished(state)) return
+      if (oldest.push(state) >= 2 * wantedCount) trim()
+    })
+    trim()
+    let count = 0
+    let postponedCount = 0
+    yield* forEachInSteps(oldest, (state) => {
+      if (transactions.forget(state)) count++
+      else if (transactions.isRecentCommit(state)) postponedCount++
+    })
+    this.#postponedCount = postponedCount
+    if (count > 0)
+      log.info({ ids: count }, 'deleted the oldest unused transactional ids (kafkaTransactionalIdsMax)')
+    return count > 0 || postponedCount === wantedCount
+  }
+}

@@ -1,0 +1,164 @@
+import type { Estimates } from '../../../base/heap-budget.ts'
+import { SparseLog } from '../../../base/sparse-log.ts'
+import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
+import type { BrokerFeature, SpaceHolder, Takeover } from '../../../broker/tables/lifecycle/broker-feature.ts'
+import type { StoredTable } from '../../../broker/tables/metadata/metadata.ts'
+import { idFrom } from '../../../broker/tables/metadata/topic-ids.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import { kafkaTopicOf } from './names.ts'
+import { CopyPromises } from './copy-promises.ts'
+import { KafkaGroups } from './kafka-groups.ts'
+import { KafkaOffsets } from './kafka-offsets.ts'
+import { Peers } from './peers.ts'
+import { ProducerIds } from './producer-ids.ts'
+import { ProducerTransactions } from './producer-transactions.ts'
+import { ShareStates } from './share-states.ts'
+import { Slots } from './slots.ts'
+import { StoredGroupConfigs } from './stored-group-configs.ts'
+import { type FormSettings, TopicForms } from './topic-forms.ts'
+import { UsedTopics } from './used-topics.ts'
+
+/** Clusters that were created at this feature level or later get a random id. */
+const RANDOM_ID_LEVEL = 4
+
+/**
+ * The stored groups, offsets and transactions of Kafka clients. A broker has them without a Kafka port too: it must
+ * copy the tables of its master, and end the transactions that hold up other consumers.
+ */
+export class KafkaState implements BrokerFeature {
+  readonly estimates: Estimates
+  readonly groupConfigs: StoredGroupConfigs
+  readonly kafkaGroups: KafkaGroups
+  readonly kafkaOffsets: KafkaOffsets
+  readonly peers: Peers
+  readonly producerIds: ProducerIds
+  readonly producerTransactions: ProducerTransactions
+  readonly shareStates = new ShareStates()
+  readonly slots: Slots
+  readonly topicForms: TopicForms
+  readonly usedTopics: UsedTopics
+  readonly tables: readonly StoredTable[]
+  /** `host:port` for Kafka's tools. Empty if the port is off. */
+  address = (): string => ''
+  readonly #broker: Broker
+
+  constructor(broker: Broker) {
+    this.peers = new Peers(broker)
+    const { claims, clients, host, offsets, producers } = broker
+    const slots = new Slots(broker, this.peers)
+    const kafkaGroups = new KafkaGroups(clients, host.clock, slots)
+    const kafkaOffsets = new KafkaOffsets({ ...broker, kafkaGroups })
+    const ids = new ProducerIds(host.clock, host.random.fork('producer ids'))
+    const log = new SparseLog(host.log, host.clock)
+    const transactions = new ProducerTransactions({
+      ...broker,
+      ids,
+      kafkaOffsets,
+      log,
+      promises: new CopyPromises(broker),
+      slots,
+    })
+    this.#broker = broker
+    this.estimates = { ...transactions.estimates, groups: () => kafkaOffsets.table.memoryBytes }
+    this.groupConfigs = new StoredGroupConfigs(broker)
+    this.kafkaGroups = kafkaGroups
+    this.kafkaOffsets = kafkaOffsets
+    this.producerIds = ids
+    this.producerTransactions = transactions
+    this.slots = slots
+    this.topicForms = new TopicForms(broker)
+    this.usedTopics = new UsedTopics(broker, kafkaGroups, this.topicForms)
+    broker.definitions.pinnedTopics = async () =>
+      (await this.usedTopics.list()).map((name) => kafkaTopicOf(name) ?? name)
+    broker.definitions.pinningClients = 'Kafka clients'
+    broker.definitions.pinningGroups = () => this.peers.groups
+    this.tables = [
+      kafkaGroups.table,
+      kafkaOffsets.table,
+      ids.table,
+      ...transactions.tables,
+      this.groupConfigs.table,
+      this.shareStates.table,
+      this.topicForms.table,
+      this.usedTopics.table,
+    ]
+    claims.add(kafkaGroups)
+    offsets.metadata = kafkaOffsets
+    producers.transactionOwners = () =>
+      [...transactions.all.values()].filter(({ status }) => status === 'open')
+  }
+
+  /** Whether the cluster is new, and this store does not have its id yet. */
+  get lacksClusterId(): boolean {
+    const { level, levelMin } = this.#broker.store.features.state
+    // an older cluster reaches the level only by an upgrade, which raises `levelMin` for good
+    return level >= RANDOM_ID_LEVEL && levelMin < RANDOM_ID_LEVEL && this.producerIds.clusterId === undefined
+  }
+
+  /** An open transaction counts with the records that `read_committed` consumers do not get yet. */
+  async *holders(): AsyncIterable<SpaceHolder> {
+    const { sizes, store, views } = this.#broker
+    for (const { id, queues, status } of this.producerTransactions.all.values()) {
+      if (status !== 'open' || this.address() === '') continue
+      let bytes = 0
+      for (const { queueId, topic } of queues) {
+        const queue = store.queues.existing(topic, queueId)
+        if (!queue) continue
+        const { end, stableEnd, start } = views.of(queue, 'topic', 'uncommitted')
+        const part = (end - stableEnd) / Math.max(end - start, 1)
+        bytes += part * (await sizes.ofQueue(queue)).liveBytes
+      }
+      const tool = ['kafka-transactions.sh', '--bootstrap-server', this.address()]
+      yield {
+        kind: 'open transaction',
+        name: id,
+        owner: { topics: Array.from(queues, ({ topic }) => topic) },
+        bytes,
+        command: [...tool, 'forceTerminateTransaction', `--transactionalId=${id}`],
+      }
+    }
+  }
+
+  opened(): void {
+    this.peers.update()
+  }
+
+  start(takeover: Takeover): void {
+    // also without a Kafka port: the levels show only at first that a cluster is new
+    if (this.lacksClusterId)
+      this.producerIds.storeClusterId(idFrom(this.#broker.host.random.fork('cluster id').bytes(16)))
+    this.shareStates.start(this.#broker)
+    this.kafkaGroups.start(takeover.mayHaveLost)
+    this.producerTransactions.start(takeover)
+    this.peers.start()
+  }
+
+  /** Called when a Kafka client has created a topic. */
+  topicCreated(topic: string, settings: FormSettings): void {
+    // the other groups have its pin
+    if (!this.#broker.topics.get(topic)) return
+    this.topicForms.created(topic, settings)
+    this.usedTopics.note(topic)
+  }
+
+  clockSet(byMs: number): void {
+    this.kafkaGroups.clockSet(byMs)
+    this.producerTransactions.clockSet(byMs)
+  }
+
+  offsetReplaced(group: string, queue: TopicQueue): void {
+    this.shareStates.forget(group, queue)
+    this.producerTransactions.offsetReplaced(group, queue)
+  }
+
+  groupDeleted(group: string, isOffsetsToo: boolean): void {
+    if (!isOffsetsToo) return
+    this.kafkaOffsets.groupDeleted(group)
+    this.producerTransactions.groupDeleted(group)
+  }
+}
+
+export const kafkaState: FeatureFactory<KafkaState> = {
+  name: 'kafka',
+  create: (broker) => new KafkaState(broker),
+}

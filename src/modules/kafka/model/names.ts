@@ -1,0 +1,47 @@
+// Kafka's names of topics and groups, and the aliases under which the broker stores them.
+import { groupAliasOf, topicAliasOf } from '../../../protocol/model/kafka-aliases.ts'
+import { GROUP_LENGTH_MAX, TOPIC_LENGTH_MAX } from '../../../protocol/model/names.ts'
+
+const TOPIC_NAME = /^[\w.-]+$/
+
+/** Returns why a name cannot be that of a topic; undefined if it can. */
+export function topicNameProblem(name: string): string | undefined {
+  if (name.length > TOPIC_LENGTH_MAX)
+    return `the topic name has ${name.length} characters, the maximum is ${TOPIC_LENGTH_MAX}`
+  if (TOPIC_NAME.test(name) && name !== '.' && name !== '..') return undefined
+  return `invalid topic name ${JSON.stringify(name)}: use letters, digits and . _ -, but not . or .. alone`
+}
+
+/** Undefined if the name is not valid. */
+export function storedTopicOf(name: string): string | undefined {
+  return topicNameProblem(name) === undefined ? topicAliasOf(name) : undefined
+}
+
+/** Leaves out the names that are not valid. */
+export function* storedTopicsOf(names: Iterable<string | undefined>): Iterable<string> {
+  for (const name of names) {
+    const stored = name && storedTopicOf(name)
+    if (stored) yield stored
+  }
+}
+
+/** Undefined if Kafka has no name for it. */
+export function kafkaTopicOf(stored: string): string | undefined {
+  const name = stored.replaceAll('%', '.')
+  return topicNameProblem(name) === undefined ? name : undefined
+}
+
+/** Undefined if the id is empty or too long. */
+export function storedGroupOf(groupId: string): string | undefined {
+  if (groupId === '' || groupId.length > GROUP_LENGTH_MAX) return undefined
+  const stored = groupAliasOf(groupId)
+  return stored.length <= GROUP_LENGTH_MAX ? stored : undefined
+}
+
+/** Undefined if no group id leads to this name. */
+export function kafkaGroupOf(stored: string): string | undefined {
+  const groupId = stored
+    .replaceAll('%', '.')
+    .replace(/(?:\|[\dA-F]{2})+/g, (hex) => Buffer.from(hex.replaceAll('|', ''), 'hex').toString())
+  return storedGroupOf(groupId) === stored ? groupId : undefined
+}

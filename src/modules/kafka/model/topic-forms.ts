@@ -1,0 +1,80 @@
+import type { Broker } from '../../../broker/broker.ts'
+import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
+import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
+import { WHOLE_BATCHES } from '../../../protocol/batch/stored-batch.ts'
+
+/** The defaults of a broker for the form of its topics. */
+export interface FormSettings {
+  /** `NEW`: the topics that Kafka clients have created since their group has the feature level. */
+  readonly kafkaWholeBatches: 'NEW' | 'ALL' | 'NONE'
+  readonly kafkaKeyIndex: boolean
+}
+
+type Configs = ReadonlyMap<string, string>
+
+/** Decides which topics store batches whole. Topics have their stored names here. */
+export class TopicForms {
+  /** It is no topic setting, because AlterConfigs and `ternmq apply` replace all of those. */
+  readonly table = new KeyedTable<true>({
+    fileName: 'kafkaTopics.json',
+    about: 'topics that Kafka clients have created with whole batches',
+    journalKind: 'K',
+    syncsAtOnce: true,
+    topicOf: 'key',
+    requires: WHOLE_BATCHES,
+    codec: jsonEntries({ read: () => true, write: () => ({}) }),
+  })
+  readonly #broker: Broker
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  /** Whether all replicas can read whole batches. */
+  get isAllowed(): boolean {
+    return this.#broker.store.features.allows(WHOLE_BATCHES)
+  }
+
+  /** Called when a Kafka client creates a topic, after its settings are stored. */
+  created(topic: string, settings: FormSettings): void {
+    if (this.isWholeAtFirst(this.#configsOf(topic), settings)) this.table.set(topic, true)
+  }
+
+  /** Whether a topic that a Kafka client creates with these settings has whole batches. */
+  isWholeAtFirst(configs: Configs, settings: FormSettings): boolean {
+    return this.#isWhole(configs, this.defaultOf(undefined, settings))
+  }
+
+  /** Whether a Kafka client has created a topic with whole batches, at any group. */
+  isMarked(topic: string): boolean {
+    return this.table.get(topic) ?? this.#broker.definitions.shared?.pins.of(topic)?.hasWholeBatches ?? false
+  }
+
+  /** @param topic undefined for one that a Kafka client is about to create */
+  defaultOf(topic: string | undefined, { kafkaWholeBatches }: FormSettings): boolean {
+    if (kafkaWholeBatches === 'NONE' || !this.isAllowed) return false
+    return kafkaWholeBatches === 'ALL' || topic === undefined || this.isMarked(topic)
+  }
+
+  isWhole(topic: string, settings: FormSettings): boolean {
+    return this.#isWhole(this.#configsOf(topic), this.defaultOf(topic, settings))
+  }
+
+  /** Whether the key index gets the keys and tags of whole batches. */
+  isIndexed(topic: string, { kafkaKeyIndex }: FormSettings): boolean {
+    return flagIn(this.#configsOf(topic), 'ternmq.key.index') ?? kafkaKeyIndex
+  }
+
+  #isWhole(configs: Configs, byDefault: boolean): boolean {
+    return this.isAllowed && (flagIn(configs, 'ternmq.whole.batches') ?? byDefault)
+  }
+
+  #configsOf(topic: string): Configs {
+    return this.#broker.policies.of(topic).configs
+  }
+}
+
+function flagIn(configs: Configs, name: string): boolean | undefined {
+  const value = configs.get(name)
+  return value === undefined ? undefined : value.toLowerCase() === 'true'
+}

@@ -1,0 +1,267 @@
+import { MqError } from '../../../base/errors.ts'
+import type { LoggedSpec } from '../../../broker/tables/metadata/logged-table.ts'
+import type { Logged } from '../../../broker/tables/metadata/state-log.ts'
+import type { SlaveQuorum } from '../../../broker/topics/replication/confirmations.ts'
+import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
+import type { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { PRODUCER_TRANSACTION_TOPIC } from '../../../protocol/model/names.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+
+/** No producer gets this epoch. So the one before it can still be fenced. */
+export const EPOCH_MAX = 32_767
+
+const STATUSES = ['empty', 'open', 'committed', 'aborted'] as const
+
+/** Status of the producer's last transaction; `empty` if it has had none. */
+export type TransactionStatus = (typeof STATUSES)[number]
+
+export interface ProducerEpoch {
+  readonly producerId: number
+  readonly epoch: number
+}
+
+/** An offset that a group gets when the transaction is committed. */
+export interface PendingOffset extends TopicQueue {
+  readonly group: string
+  readonly offset: number
+  readonly metadata: string
+  /** See `KafkaCommit` for these two. */
+  readonly wideOffset?: string | undefined
+  readonly leaderEpoch?: number
+  /** `ProducerTransactions.position` at its arrival. It orders the offsets of different transactions. */
+  readonly sentAt: number
+}
+
+export interface AddedQueue extends TopicQueue {
+  /** The transaction has no record before this offset. `ProducerTransactions.change` sets it. */
+  readonly from?: number | undefined
+}
+
+/** What decides whether this group may have lost a part of a producer's work. */
+export interface StampedProducer extends ProducerEpoch {
+  /** From `ProducerIds.stamp`, when a branch began or an id moved here; or `LOST`. Default: the producer id. */
+  readonly stamp?: number | undefined
+  /** Whether `ProducerIds.isOld` held at an earlier coordinator. */
+  readonly wasOld?: boolean | undefined
+}
+
+/** The stamp of a producer whose work another group may have lost. */
+export const LOST = -1
+
+/** The term of a branch that a move of its slot has left, until its coordinator calls. */
+export const NO_TERM = -1
+
+/** Identifies a branch: the part of one transaction in a broker group that is not its coordinator. */
+export type BranchName = { readonly owner: string; readonly stamp: number }
+
+export type Participant = BranchName & {
+  /** The branch has confirmed this `TransactionState.sequence`. */
+  readonly sequence: number
+  readonly queues: readonly TopicQueue[]
+}
+
+export type BranchCommit = BranchName & {
+  /** Whether its group has confirmed that its end is durable. */
+  readonly isSettled: boolean
+}
+
+/** The place of a request among those that the coordinators of a consumer group have passed on. */
+export type OffsetOrder = { readonly group: string; readonly term: number; readonly count: number }
+
+/**
+ * All that this broker group knows of one transactional id, as its coordinator or for a branch. Queues and offsets are
+ * only its own. Times are those of `ProducerTransactions.nowMs`.
+ */
+export interface TransactionState extends StampedProducer {
+  readonly id: string
+  /** The producer that may take over this epoch: it has asked for it, or its transaction has timed out. */
+  readonly heir: ProducerEpoch | undefined
+  readonly timeoutMs: number
+  readonly status: TransactionStatus
+  /** Only an open transaction has queues and groups. */
+  readonly queues: readonly AddedQueue[]
+  readonly groups: readonly string[]
+  /** Of an open transaction, and in the record of its commit. */
+  readonly offsets: readonly PendingOffset[]
+  /** See `minCopiesOf`. Default: 1. */
+  readonly minCopies?: number
+  /** See `CopyPromises`. */
+  readonly promise?: SlaveQuorum | undefined
+  readonly beganMs: number
+  readonly changedMs: number
+  /** The branches of an open transaction. */
+  readonly participants: readonly Participant[]
+  /** Whether an open transaction commits as soon as the votes of its branches are durable. The producer counts on that. */
+  readonly isCommitting?: boolean | undefined
+  /** The last committed branch of each group. Any other open one that is no participant is aborted. */
+  readonly commits?: readonly BranchCommit[] | undefined
+  /** Branches that may still take records of a fenced producer. No producer gets an epoch until they have ended. */
+  readonly unfenced?: readonly BranchName[] | undefined
+  /** The last epoch in which the producer has aborted branches. Their records may never have been synced. */
+  readonly abortedEpoch?: number | undefined
+  /** The last request with offsets, for a few consumer groups. */
+  readonly orders?: readonly OffsetOrder[] | undefined
+  /** Set if another group coordinates the id. `term` is the highest that a coordinator has sent. */
+  readonly branch?: { readonly term: number; readonly isPrepared: boolean } | undefined
+  /** Counts the extensions of a branch. Default: 0. */
+  readonly sequence?: number | undefined
+}
+
+export type LoggedState = Logged<TransactionState>
+
+export const NOTHING_OPEN = { queues: [], groups: [], offsets: [], participants: [] } as const
+
+/** Maximum size of a state with its queues and offsets. */
+const STATE_BYTES_MAX = 1024 * 1024
+
+export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
+  topic: PRODUCER_TRANSACTION_TOPIC,
+  values: {
+    fileName: 'transactionalIds.json',
+    about: 'state of each Kafka transactional id',
+    journalKind: 'T',
+  },
+  progress: {
+    fileName: 'transactionProgress.json',
+    about: 'how much of the log `transactionalIds.json` includes',
+    journalKind: 'V',
+  },
+  read: readState,
+  write: stateJson,
+  keyOf: ({ id }) => id,
+  summaryOf: (state) => (state.status === 'open' ? state : { ...state, ...NOTHING_OPEN }),
+  // an open transaction holds up consumers, and the records that would free a full disk
+  isEnding: (state) => state.status !== 'empty' && !mayGrow(state),
+  checkSize: (state, bytes) => {
+    if (mayGrow(state) && bytes > STATE_BYTES_MAX)
+      throw new MqError(
+        'messageIllegal',
+        'the transaction has too many partitions and offsets: commit it earlier',
+      )
+  },
+}
+
+export function offsetKeyOf({ group, queueId, topic }: TopicQueue & { readonly group: string }): string {
+  return `${topic}@${group}/${queueId}`
+}
+
+/** Whether an open transaction waits for its commit. It takes no more messages, and cannot time out. */
+export function isClosing({ branch, isCommitting }: TransactionState): boolean {
+  return isCommitting === true || branch?.isPrepared === true
+}
+
+/** Whether a record can add to an open transaction. No limit may refuse its other records, or it could never end. */
+export function mayGrow(state: TransactionState): boolean {
+  return state.status === 'open' && !isClosing(state) && state.branch?.term !== NO_TERM
+}
+
+/** Whether another group may still need a commit or a fence of this id. */
+export function isUnsettled({ commits, unfenced = [] }: TransactionState): boolean {
+  return unfenced.length > 0 || commits?.some(({ isSettled }) => !isSettled) === true
+}
+
+export function stampOf({ producerId, stamp }: StampedProducer): number {
+  return stamp ?? producerId
+}
+
+/** Returns the offsets of a transaction after a request has added or replaced some. */
+export function withOffsets(
+  known: readonly PendingOffset[],
+  added: readonly PendingOffset[],
+  sentAt: number,
+): PendingOffset[] {
+  const offsets = new Map(known.map((each) => [offsetKeyOf(each), each]))
+  for (const each of added) offsets.set(offsetKeyOf(each), { ...each, sentAt })
+  return [...offsets.values()]
+}
+
+function stateJson({
+  heir,
+  offsets,
+  participants,
+  promise,
+  queues,
+  ...state
+}: TransactionState): FastJsonObject {
+  return {
+    ...state,
+    heir: heir && { producerId: heir.producerId, epoch: heir.epoch },
+    promise: promise && { ...promise },
+    queues: queues.map((queue) => ({ ...queue })),
+    offsets: offsets.map((offset) => ({ ...offset })),
+    participants:
+      participants.length === 0
+        ? undefined
+        : participants.map((each) => ({ ...each, queues: each.queues.map((queue) => ({ ...queue })) })),
+  }
+}
+
+/** @throws MqError badBody */
+function readState(fields: JsonFields): TransactionState {
+  const heir = fields.optionalObject('heir')
+  const branch = fields.optionalObject('branch')
+  const promise = fields.optionalObject('promise')
+  return {
+    id: fields.text('id'),
+    ...readProducer(fields),
+    heir: heir && readProducer(heir),
+    timeoutMs: fields.integer('timeoutMs'),
+    status: fields.word('status', STATUSES),
+    queues: fields.objects('queues', (each) => ({ ...readQueue(each), from: each.optionalInteger('from') })),
+    groups: fields.texts('groups'),
+    offsets: fields.objects('offsets', readOffset),
+    minCopies: fields.integer('minCopies', 1),
+    promise: promise && {
+      replicaIds: promise.texts('replicaIds'),
+      missingMax: promise.integer('missingMax', 0),
+    },
+    beganMs: fields.integer('beganMs'),
+    changedMs: fields.integer('changedMs'),
+    participants: fields.objects('participants', (each) => ({
+      ...readBranchName(each),
+      sequence: each.integer('sequence'),
+      queues: each.objects('queues', readQueue),
+    })),
+    ...(fields.has('stamp') && { stamp: fields.integer('stamp') }),
+    ...(fields.has('wasOld') && { wasOld: fields.flag('wasOld') }),
+    ...(fields.has('isCommitting') && { isCommitting: fields.flag('isCommitting') }),
+    ...(fields.has('commits') && { commits: fields.objects('commits', readCommit) }),
+    ...(fields.has('unfenced') && { unfenced: fields.objects('unfenced', readBranchName) }),
+    ...(fields.has('abortedEpoch') && { abortedEpoch: fields.integer('abortedEpoch') }),
+    ...(fields.has('orders') && { orders: fields.objects('orders', readOrder) }),
+    ...(fields.has('sequence') && { sequence: fields.integer('sequence') }),
+    ...(branch && { branch: { term: branch.integer('term'), isPrepared: branch.flag('isPrepared') } }),
+  }
+}
+
+export function readOffset(fields: JsonFields): PendingOffset {
+  return {
+    ...readQueue(fields),
+    group: fields.text('group'),
+    offset: fields.integer('offset'),
+    ...(fields.has('wideOffset') && { wideOffset: fields.text('wideOffset') }),
+    metadata: fields.text('metadata'),
+    leaderEpoch: fields.integer('leaderEpoch', -1),
+    sentAt: fields.integer('sentAt', 0),
+  }
+}
+
+export function readBranchName(fields: JsonFields): BranchName {
+  return { owner: fields.text('owner'), stamp: fields.integer('stamp') }
+}
+
+function readCommit(fields: JsonFields): BranchCommit {
+  return { ...readBranchName(fields), isSettled: fields.flag('isSettled') }
+}
+
+export function readOrder(fields: JsonFields): OffsetOrder {
+  return { group: fields.text('group'), term: fields.integer('term'), count: fields.integer('count') }
+}
+
+export function readProducer(fields: JsonFields): ProducerEpoch {
+  return { producerId: fields.integer('producerId'), epoch: fields.integer('epoch') }
+}
+
+export function readQueue(fields: JsonFields): TopicQueue {
+  return { topic: fields.text('topic'), queueId: fields.integer('queueId') }
+}

@@ -1,0 +1,52 @@
+import { MqError } from '../../../../base/errors.ts'
+import { decodeHostReport } from '../../../amqp/model/types/host-reports.ts'
+import type { BrokerAddress, BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import { text } from '../../../../admin/option.ts'
+import { JoinedServers, oncePerCatalogue } from '../../../../admin/users/joined-servers.ts'
+import type { VerbContext } from '../../../../admin/verb.ts'
+
+export const needs = 'Only TernMQ brokers from 0.12.0 on have device users.'
+
+export const brokerOptions = {
+  cluster: text('cluster', 'only brokers of this cluster'),
+  broker: text('broker', 'the broker, by name or host:port (default: those that serve MQTT)'),
+}
+
+/** Returns at least one broker. */
+async function deviceBrokers(context: VerbContext, choice: BrokerChoice): Promise<readonly BrokerAddress[]> {
+  const masters = await context.cluster.masters(choice)
+  if (masters.length === 1) return masters
+  const served = await Promise.all(masters.map(({ address }) => context.dialects.servedAt(address)))
+  const serving = masters.filter((_, index) => served[index]?.some(({ name }) => name === 'mqtt'))
+  if (serving.length > 0) return serving
+  throw new MqError('invalidParameter', 'No running master has mqttListenPort. Choose one with --broker.')
+}
+
+/** The brokers that must get a change. */
+export async function changedBrokers(context: VerbContext, choice: BrokerChoice): Promise<BrokerAddress[]> {
+  return oncePerCatalogue(await deviceBrokers(context, choice), await JoinedServers.of(context, choice))
+}
+
+/** Asks the first broker. The other options of the verb are the header fields. */
+export async function askDevices<Report>(
+  context: VerbContext,
+  code: number,
+  { broker, cluster, ...fields }: BrokerChoice & Fields,
+): Promise<Report> {
+  const { address } = (await deviceBrokers(context, { broker, cluster }))[0] as BrokerAddress
+  return decodeHostReport((await context.cluster.broker(address, code, fields)).body)
+}
+
+/** Changes all brokers, so that none keeps a revoked password. @returns false if none had what was to be deleted */
+export async function changeDevices(
+  context: VerbContext,
+  code: number,
+  input: BrokerChoice & Fields,
+): Promise<boolean> {
+  const { broker, cluster, ...fields } = input
+  const brokers = await changedBrokers(context, { broker, cluster })
+  const responses = await Promise.all(
+    brokers.map(({ address }) => context.cluster.broker(address, code, fields)),
+  )
+  return responses.some(({ body }) => !decodeHostReport<{ isMissing?: boolean }>(body).isMissing)
+}

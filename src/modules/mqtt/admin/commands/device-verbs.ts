@@ -1,0 +1,134 @@
+import { RULE_ACCESSES } from '../../model/devices/device-rules.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import { deletion } from '../../../../admin/deletion.ts'
+import { askDevices, brokerOptions, changeDevices, needs } from './device-calls.ts'
+import { deviceImport } from './device-import.ts'
+import { listOptions, pageTable } from '../../../amqp/admin/commands/host-rows.ts'
+import { flag, type InputOf, optionalOneOf, required, text } from '../../../../admin/option.ts'
+import { givenPassword, typedPassword } from '../../../../admin/password.ts'
+import { done, NothingDeletedError, table, type Verb, verb } from '../../../../admin/verb.ts'
+
+const username = required('name', 'name of the device user')
+
+const ruleOptions = {
+  access: { ...optionalOneOf(RULE_ACCESSES, 'what the rule allows'), isRequired: true },
+  filter: required('filter', 'MQTT topics, with + and #'),
+  username: text('name', 'the rule is for this user'),
+  anonymous: flag('the rule is for clients without a user'),
+  all: flag('the rule is a pattern for all clients: %u is the user name, and %c the client id'),
+  ...brokerOptions,
+}
+
+const users = verb('device', 'users', {
+  about: 'list the device users',
+  empty: 'No device users were found.',
+  needs,
+  options: { ...listOptions, ...brokerOptions },
+  run: async (context, input) =>
+    pageTable(await askDevices(context, RequestCode.TERN_LIST_DEVICE_USERS, input), input, {
+      shown: ['username', 'rules'],
+      spare: [],
+    }),
+})
+
+const setPassword = verb('device', 'set-password', {
+  about: 'create a device user, or change its password',
+  needs,
+  positional: ['username'],
+  options: {
+    username,
+    password: text('text', 'the password (default: ask for it)'),
+    passwordFile: text('file', 'read the password from this file, or with - from standard input'),
+    ...brokerOptions,
+  },
+  async run(context, { passwordFile, ...input }) {
+    const password =
+      (await givenPassword(context, { ...input, passwordFile })) ?? (await typedPassword(context))
+    if (password === undefined)
+      throw new MqError('invalidParameter', 'Missing password: give --password-file or --password.')
+    await changeDevices(context, RequestCode.TERN_SET_DEVICE_PASSWORD, { ...input, password })
+    return done(`The password of device user ${input.username} was set.`)
+  },
+})
+
+const deleteUser = deletion('device', 'delete-user', {
+  about: 'delete a device user; its rules and sessions stay',
+  needs,
+  positional: ['username'],
+  options: { username, ...brokerOptions },
+  destroys: (input) => input.username,
+  effect: (input) => `This deletes device user ${input.username}, and closes its connections.`,
+  async run(context, input) {
+    if (await changeDevices(context, RequestCode.TERN_DELETE_DEVICE_USER, input))
+      return done(`Device user ${input.username} was deleted.`)
+    throw new NothingDeletedError('notFound', `Device user ${input.username} does not exist.`)
+  },
+})
+
+const rules = verb('device', 'rules', {
+  about: 'list the rules for MQTT topics',
+  empty: 'No rules were found.',
+  needs,
+  options: { ...listOptions, ...brokerOptions },
+  run: async (context, input) =>
+    pageTable(await askDevices(context, RequestCode.TERN_LIST_DEVICE_RULES, input), input, {
+      shown: ['clients', 'access', 'filter'],
+      spare: [],
+    }),
+})
+
+const addRule = verb('device', 'add-rule', {
+  about: 'allow or deny MQTT topics',
+  needs,
+  positional: ['access', 'filter'],
+  options: { ...ruleOptions, enforce: flag('confirm the first rule, which refuses all that no rule allows') },
+  async run(context, input) {
+    if (!input.all && /%[uc]/.test(input.filter)) context.warn('%u and %c are replaced only with --all')
+    await changeDevices(context, RequestCode.TERN_ADD_DEVICE_RULE, ruleFields(input))
+    return done('The rule was added.')
+  },
+})
+
+const deleteRule = deletion('device', 'delete-rule', {
+  about: 'delete a rule for MQTT topics',
+  needs,
+  positional: ['access', 'filter'],
+  options: ruleOptions,
+  async run(context, input) {
+    if (await changeDevices(context, RequestCode.TERN_DELETE_DEVICE_RULE, ruleFields(input)))
+      return done('The rule was deleted.')
+    throw new NothingDeletedError('notFound', `The rule "${input.access} ${input.filter}" does not exist.`)
+  },
+})
+
+const test = verb('device', 'test', {
+  about: 'show whether an MQTT client may read and write a topic, and by which rule',
+  needs,
+  positional: ['topicName'],
+  options: {
+    topicName: required('name', 'an MQTT topic'),
+    username: text('name', 'user of the client (default: none)'),
+    clientId: text('id', 'its client id'),
+    ...brokerOptions,
+  },
+  run: async (context, input) => table(await askDevices(context, RequestCode.TERN_TEST_DEVICE, input)),
+})
+
+function ruleFields({ all, anonymous, ...fields }: InputOf<typeof ruleOptions>): BrokerChoice & Fields {
+  const chosen = Object.entries({ all, anonymous, user: fields.username }).filter(([, value]) => value)
+  if (chosen.length === 1) return { ...fields, clients: chosen[0]?.[0] }
+  throw new MqError('invalidParameter', 'Give exactly one of --username, --anonymous and --all.')
+}
+
+export const deviceVerbs: readonly Verb[] = [
+  deviceImport,
+  users,
+  setPassword,
+  deleteUser,
+  rules,
+  addRule,
+  deleteRule,
+  test,
+]

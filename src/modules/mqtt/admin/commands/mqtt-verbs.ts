@@ -1,0 +1,48 @@
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { bodyBytes, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
+import { flag, integer, optionalInteger, required } from '../../../../admin/option.ts'
+import { askSessions, brokerOptions, needs, topicFilter } from './session-calls.ts'
+import { tailFilter } from './tail.ts'
+import { done, record, type Verb, verb } from '../../../../admin/verb.ts'
+
+const status = verb('mqtt', 'status', {
+  about: 'count sessions, retained messages, and dropped messages by reason',
+  needs,
+  options: brokerOptions,
+  run: async (context, input) =>
+    record(rowOf(await askSessions(context, RequestCode.TERN_REPORT_SESSIONS, input))),
+})
+
+const tail = verb('mqtt', 'tail', {
+  about: 'print the MQTT messages of a filter as they arrive, without a session',
+  needs,
+  positional: ['topicFilter'],
+  options: {
+    topicFilter,
+    max: optionalInteger({ min: 1, max: Number.MAX_SAFE_INTEGER }, 'stop after this many messages'),
+    bodyBytes,
+    ...brokerOptions,
+  },
+  run: tailFilter,
+})
+
+const send = verb('mqtt', 'send', {
+  about: 'publish a message as an MQTT client would',
+  needs,
+  positional: ['topicName', 'body'],
+  options: {
+    topicName: required('name', 'an MQTT topic name, such as home/lamp/set'),
+    body: required('text', 'body of the message'),
+    qos: integer(1, { min: 0, max: 2 }, 'quality of service'),
+    retain: flag('replace the retained message of this name'),
+    ...brokerOptions,
+  },
+  async run(context, { body, ...fields }) {
+    const code = RequestCode.TERN_PUBLISH_TO_SESSIONS
+    const { isRouted } = await askSessions<{ isRouted: boolean }>(context, code, fields, Buffer.from(body))
+    const text = isRouted || fields.retain ? 'The message was published.' : 'The message has no subscribers.'
+    return done(text, { isRouted })
+  },
+})
+
+export const mqttVerbs: readonly Verb[] = [status, tail, send]

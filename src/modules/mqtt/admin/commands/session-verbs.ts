@@ -1,0 +1,105 @@
+import type { HostPage, JsonTable } from '../../../amqp/model/types/host-reports.ts'
+import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { deletion } from '../../../../admin/deletion.ts'
+import { listOptions, pageTable, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
+import { oneOf, optionalOneOf, required, text } from '../../../../admin/option.ts'
+import { counted, timeCells } from '../../../../admin/output/rows.ts'
+import { unlessRefused } from '../../../../admin/reports/survey.ts'
+import { askSessions, brokerOptions, needs } from './session-calls.ts'
+import { done, NothingDeletedError, record, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
+
+const session = required('client-id', 'client id of the session')
+const ofSession = { needs, positional: ['session'], options: { session, ...brokerOptions } } as const
+
+const list = verb('session', 'list', {
+  about: 'list MQTT sessions with their subscriptions and backlog',
+  empty: 'No sessions were found.',
+  needs,
+  options: {
+    sort: oneOf('name', SESSION_ORDERS, 'order of the rows. Large figures come first'),
+    state: optionalOneOf(SESSION_STATES, 'only sessions in this state'),
+    owner: text('user', 'only sessions of this user'),
+    ...listOptions,
+    ...brokerOptions,
+  },
+  async run(context, input) {
+    const page = await askSessions<HostPage<SessionRow>>(context, RequestCode.TERN_LIST_SESSIONS, input)
+    return pageTable({ ...page, items: page.items.map((row) => cellsOf(context, row)) }, input, {
+      shown: ['session', 'state', 'since', 'user', 'address', 'subscriptions', 'backlog', 'bytes', 'dropped'],
+      spare: ['address', 'since', 'bytes', 'user'],
+    })
+  },
+})
+
+const show = verb('session', 'show', {
+  about: 'show the connection, backlog and expiry of a session',
+  ...ofSession,
+  run: async (context, input) =>
+    record(rowOf(cellsOf(context, await askSessions(context, RequestCode.TERN_GET_SESSION, input)))),
+})
+
+const subscriptions = verb('session', 'subscriptions', {
+  about: 'list the subscriptions of a session',
+  empty: 'No subscriptions were found.',
+  ...ofSession,
+  options: { session, ...listOptions, ...brokerOptions },
+  run: async (context, input) =>
+    pageTable(await askSessions(context, RequestCode.TERN_LIST_SESSION_FILTERS, input), input, {
+      shown: ['filter', 'qos', 'isNoLocal', 'keepsRetain', 'identifier'],
+      spare: ['identifier', 'keepsRetain', 'isNoLocal'],
+    }),
+})
+
+const shared = verb('session', 'shared', {
+  about: 'list shared subscriptions with their members and backlog',
+  empty: 'No subscriptions were found.',
+  needs,
+  options: { ...listOptions, ...brokerOptions },
+  run: async (context, input) =>
+    pageTable(await askSessions(context, RequestCode.TERN_LIST_SHARED_FILTERS, input), input, {
+      shown: ['filter', 'members', 'connected', 'backlog'],
+      spare: [],
+    }),
+})
+
+const disconnect = verb('session', 'disconnect', {
+  about: 'close the connection of an MQTT client, which can connect again',
+  ...ofSession,
+  async run(context, input) {
+    const code = RequestCode.TERN_DISCONNECT_SESSION
+    const { wasConnected } = await askSessions<{ wasConnected: boolean }>(context, code, input)
+    return done(`Client ${input.session} was ${wasConnected ? 'dis' : 'not '}connected.`, { wasConnected })
+  },
+})
+
+const remove = deletion('session', 'delete', {
+  about: 'delete a session with its subscriptions and backlog',
+  ...ofSession,
+  destroys: (input) => input.session,
+  effect,
+  async question(context, input) {
+    const found = await unlessRefused(askSessions<SessionRow>(context, RequestCode.TERN_GET_SESSION, input))
+    return effect(input) + (found ? ` Subscriptions: ${found.subscriptions}. Backlog: ${found.backlog}.` : '')
+  },
+  async run(context, input) {
+    const title = `Session ${input.session}`
+    const { messages } = await askSessions<{ messages?: number }>(
+      context,
+      RequestCode.TERN_DELETE_SESSION,
+      input,
+    )
+    if (messages === undefined) throw new NothingDeletedError('notFound', `${title} does not exist.`)
+    return done(`${title} was deleted with ${counted(messages, 'message')}.`, { isMissing: false, messages })
+  },
+})
+
+export const sessionVerbs: readonly Verb[] = [list, show, subscriptions, shared, disconnect, remove]
+
+function effect(input: { readonly session: string }): string {
+  return `This disconnects client ${input.session}, and deletes its subscriptions and backlog.`
+}
+
+function cellsOf({ clock }: VerbContext, { session, sinceMs, state, ...rest }: SessionRow): JsonTable {
+  return { session, state, ...timeCells('since', sinceMs, clock), ...rest }
+}

@@ -1,0 +1,184 @@
+import { checkEditable, checkImport } from '../../model/devices/device-files.ts'
+import { DeviceGate } from '../../model/devices/device-gate.ts'
+import { type DeviceSettings, deviceSettingsIn } from '../../model/devices/device-settings.ts'
+import { deviceHashOf } from '../../model/devices/device-hash.ts'
+import {
+  checkDeviceUser,
+  checkRuleFilter,
+  PATTERNS,
+  RULE_ACCESSES,
+  ruleLine,
+  rulesIn,
+  sectionOf,
+} from '../../model/devices/device-rules.ts'
+import {
+  DEVICE_FILES,
+  type DeviceFileKind,
+  readingDeviceFile,
+} from '../../model/devices/mosquitto-files.ts'
+import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../../auth/requests/rights.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { wordOf } from '../../../../base/written/values.ts'
+import type { DeviceTable } from '../../model/devices/device-tables.ts'
+import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import { roleCheck } from '../../../rocketmq/remoting/admin/role-requests.ts'
+import { hostPage } from '../../../amqp/admin/requests/host-page.ts'
+import { reportHandlers } from '../../../amqp/admin/requests/report-handlers.ts'
+import type { VisitParts } from '../../../amqp/admin/requests/visit.ts'
+
+const QUERY = asQuery(onCluster('Get'))
+const CHANGE = asChange(onCluster('Update'))
+
+export const deviceRequests = {
+  TERN_LIST_DEVICE_USERS: QUERY,
+  TERN_SET_DEVICE_PASSWORD: CHANGE,
+  TERN_DELETE_DEVICE_USER: CHANGE,
+  TERN_LIST_DEVICE_RULES: QUERY,
+  TERN_ADD_DEVICE_RULE: CHANGE,
+  TERN_DELETE_DEVICE_RULE: CHANGE,
+  TERN_TEST_DEVICE: QUERY,
+  TERN_IMPORT_DEVICES: asChange(onCluster('Update'), { hasLargeBody: true }),
+} satisfies Declarations
+
+type Name = keyof typeof deviceRequests
+type Parts = Omit<VisitParts, 'senders'>
+
+const EDITED: Readonly<Partial<Record<Name, DeviceFileKind>>> = {
+  TERN_SET_DEVICE_PASSWORD: 'passwords',
+  TERN_DELETE_DEVICE_USER: 'passwords',
+  TERN_ADD_DEVICE_RULE: 'rules',
+  TERN_DELETE_DEVICE_RULE: 'rules',
+}
+
+const operations: Readonly<Record<Name, (request: Request, parts: Parts) => object | Promise<object>>> = {
+  TERN_LIST_DEVICE_USERS: (request, { broker }) =>
+    hostPage(broker, request, {
+      items: broker.devices.passwords.names(),
+      nameOf: (username) => username,
+      isVisible: () => true,
+      rowOf: (username) => ({
+        username,
+        rules: rulesIn(broker.devices.rules.get(sectionOf(username))).length,
+      }),
+    }),
+
+  async TERN_SET_DEVICE_PASSWORD(request, { broker: { devices, host } }) {
+    const [user, password] = [userOf(request), request.text('password')]
+    if (password === '') throw new MqError('invalidParameter', 'the password is empty')
+    const hash = deviceHashOf(password, host.random)
+    await devices.passwords.change(user, () => hash)
+    return {}
+  },
+
+  async TERN_DELETE_DEVICE_USER(request, { broker: { devices } }) {
+    return { isMissing: !(await devices.passwords.change(userOf(request), () => undefined)) }
+  },
+
+  TERN_LIST_DEVICE_RULES: (request, { broker }) =>
+    hostPage(broker, request, {
+      items: ruleRows(broker.devices.rules),
+      nameOf: ({ clients, filter }) => `${clients} ${filter}`,
+      isVisible: () => true,
+      rowOf: (row) => row,
+    }),
+
+  async TERN_ADD_DEVICE_RULE(request, { broker: { devices } }) {
+    const { line, section } = ruleOf(request)
+    if (!devices.rules.isInForce && request.optionalText('enforce') !== 'true')
+      throw new MqError(
+        'invalidParameter',
+        'after the first rule, MQTT clients may do only what a rule allows. Confirm that with --enforce',
+      )
+    await devices.rules.change(section, (text) => [...new Set(text?.split('\n')).add(line)].join('\n'))
+    return {}
+  },
+
+  async TERN_DELETE_DEVICE_RULE(request, { broker: { devices } }) {
+    const { line, section } = ruleOf(request)
+    const without = (text = ''): string | undefined =>
+      text
+        .split('\n')
+        .filter((each) => each !== line)
+        .join('\n') || undefined
+    return { isMissing: !(await devices.rules.change(section, without)) }
+  },
+
+  TERN_TEST_DEVICE(request, { access, broker, management }) {
+    const settings = settingsOf(management)
+    const gate = new DeviceGate({ access, accounts: management.hostAccounts, broker, settings })
+    const permit = gate.permitOf(
+      request.optionalText('username') ?? '',
+      request.optionalText('clientId') ?? '',
+    )
+    const topic = request.text('topicName')
+    const { sessions } = broker.bridge
+    const [named, target] = [sessions.topicNamedBy(topic), sessions.topicFor(topic, permit)]
+    return (['read', 'write'] as const).map((action) => {
+      if (!permit.isValid) return { action, isAllowed: false, reason: 'this client cannot log in' }
+      const rule = permit.ruleFor(action, topic)
+      const reason = rule ? ruleLine(rule) : 'no rule applies'
+      if (!permit.may(action, topic)) return { action, isAllowed: false, reason }
+      const [used, right] = action === 'read' ? [named, 'Sub' as const] : [target, 'Pub' as const]
+      const refusal = used && permit.topicRefusal(used.name, right)
+      if (refusal) return { action, isAllowed: false, reason: refusal }
+      const note = named && !used ? `; does not reach topic ${named.name}: see mqttTopicMappings` : ''
+      return { action, isAllowed: true, reason: reason + note }
+    })
+  },
+
+  TERN_IMPORT_DEVICES(request, { broker: { devices, host }, management }) {
+    const [kind, prunes] = [wordIn(request, 'kind', DEVICE_FILES), request.optionalText('prune') === 'true']
+    const file = { path: kind, content: Buffer.from(request.body), kind: 'invalidParameter' } as const
+    const stamp = checkImport(host.disk, settingsOf(management), kind, file.content)
+    return devices.run(async (runner) => {
+      const { entries } = await runner.run(readingDeviceFile(kind, file))
+      return devices[kind].import(entries, {
+        prunes: prunes || stamp !== undefined,
+        fileStamp: stamp,
+        reach: 'all',
+      })
+    })
+  },
+}
+
+/** The requests of `ternmq device` (docs/protocol/requests.md#devices). */
+export function deviceHandlers(parts: Parts): HandlerFamily {
+  const checkSender = roleCheck(({ peer }) => parts.management.config.mayChange(peer), 'devices')
+  return reportHandlers(parts.broker, deviceRequests, (name, request) => {
+    checkSender(request)
+    const edited = EDITED[name]
+    if (edited) checkEditable(settingsOf(parts.management), edited)
+    return operations[name](request, parts)
+  })
+}
+
+function settingsOf({ config }: Parts['management']): DeviceSettings {
+  return deviceSettingsIn(config.properties())
+}
+
+function* ruleRows(rules: DeviceTable): Iterable<{ clients: string; filter: string }> {
+  for (const clients of rules.names())
+    for (const rule of rulesIn(rules.get(clients))) yield { clients, ...rule }
+}
+
+function ruleOf(request: Request): { section: string; line: string } {
+  const clients = wordIn(request, 'clients', [PATTERNS, 'anonymous', 'user'])
+  const section = clients === 'user' ? sectionOf(userOf(request)) : clients
+  const filter = request.text('filter')
+  checkRuleFilter(filter)
+  const line = ruleLine({ access: wordIn(request, 'access', RULE_ACCESSES), filter })
+  return { section, line }
+}
+
+function userOf(request: Request): string {
+  const user = request.text('username')
+  checkDeviceUser(user)
+  return user
+}
+
+function wordIn<Word extends string>(request: Request, field: string, words: readonly Word[]): Word {
+  const word = wordOf(request.text(field), words)
+  if (word === undefined) throw new MqError('invalidParameter', `${field} must be one of ${words.join(', ')}`)
+  return word
+}

@@ -1,0 +1,92 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { NEVER_SECONDS } from '../../model/types/client.ts'
+import type { SessionReport } from '../../model/types/reports.ts'
+import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
+import type { Request } from '../../../../protocol/frame/request.ts'
+import { wordOf } from '../../../amqp/admin/requests/host-fields.ts'
+import { hostPage } from '../../../amqp/admin/requests/host-page.ts'
+import type { SessionOperations } from './session-visit.ts'
+
+type Name =
+  | `TERN_LIST_${'SESSIONS' | 'SESSION_FILTERS' | 'SHARED_FILTERS'}`
+  | `TERN_${'GET' | 'DISCONNECT' | 'DELETE'}_SESSION`
+
+const FIGURES = {
+  backlog: 'backlog',
+  bytes: 'backlogBytes',
+  dropped: 'dropped',
+  subscriptions: 'subscriptionCount',
+} as const
+
+export const sessionOperations: SessionOperations<Name> = {
+  TERN_LIST_SESSIONS(request, { broker }) {
+    const { reports } = broker.sessions
+    const sort = wordOf(request, 'sort', SESSION_ORDERS) ?? 'name'
+    const [state, owner] = [wordOf(request, 'state', SESSION_STATES), request.optionalText('owner')]
+    return hostPage(broker, request, {
+      items: reports.ids(),
+      nameOf: (id) => id,
+      figureOf: sort === 'name' ? undefined : (id) => reports.session(id)?.[FIGURES[sort]] ?? 0,
+      isVisible: (id) =>
+        (state === undefined || state === stateOf(reports.session(id))) &&
+        (owner === undefined || owner === reports.session(id)?.user),
+      rowOf(id) {
+        const session = reports.session(id)
+        return session && rowOf(session)
+      },
+    })
+  },
+
+  TERN_GET_SESSION: (request, { broker }) => rowOf(sessionOf(broker, request)),
+
+  TERN_LIST_SESSION_FILTERS: (request, { broker }) =>
+    filterPage(broker, request, broker.sessions.reports.subscriptions(sessionOf(broker, request).clientId)),
+
+  TERN_LIST_SHARED_FILTERS: (request, { broker }) =>
+    filterPage(broker, request, broker.sessions.reports.shares()),
+
+  TERN_DISCONNECT_SESSION: (request, { broker }) => ({
+    wasConnected: broker.sessions.disconnect(sessionOf(broker, request).clientId),
+  }),
+
+  TERN_DELETE_SESSION(request, { broker: { sessions } }) {
+    const id = request.text('session')
+    const messages = sessions.reports.session(id)?.backlog
+    return sessions.delete(id) ? { messages } : {}
+  },
+}
+
+function filterPage(
+  broker: Broker,
+  request: Request,
+  items: Iterable<{ readonly filter: string }>,
+): Promise<object> {
+  return hostPage(broker, request, {
+    items,
+    nameOf: ({ filter }) => filter,
+    isVisible: () => true,
+    rowOf: (item) => item,
+  })
+}
+
+function sessionOf({ sessions }: Broker, request: Request): SessionReport {
+  const id = request.text('session')
+  const session = sessions.reports.session(id)
+  if (!session) throw new MqError('notFound', `session '${id}' does not exist`)
+  return session
+}
+
+function stateOf(session: SessionReport | undefined): SessionRow['state'] {
+  return session?.link ? 'connected' : 'offline'
+}
+
+function rowOf(session: SessionReport): SessionRow {
+  const { backlog, dropped, expirySeconds, hasWill, inFlight, link, sinceMs, user } = session
+  return {
+    ...{ session: session.clientId, state: stateOf(session), sinceMs, user, ...link },
+    ...{ subscriptions: session.subscriptionCount, backlog, bytes: session.backlogBytes, inFlight, dropped },
+    ...(expirySeconds !== NEVER_SECONDS && { expirySeconds }),
+    hasWill,
+  }
+}

@@ -1,0 +1,67 @@
+import type { AccessDenied, Caller } from '../../../../access/caller.ts'
+import { DeviceGate } from '../../model/devices/device-gate.ts'
+import { deviceSettingsIn } from '../../model/devices/device-settings.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Sender } from '../../model/types/crossing.ts'
+import { PERMIT_ALL } from '../../model/types/permit.ts'
+import type { Request } from '../../../../protocol/frame/request.ts'
+import { requireHere, requireLoaded, requirePort, type VisitParts } from '../../../amqp/admin/requests/visit.ts'
+
+/** Each returns the body of its response. */
+export type SessionOperations<Name extends string> = Readonly<
+  Record<Name, (request: Request, visit: SessionVisit) => object | Promise<object>>
+>
+
+/** Only MQTT clients publish retained messages, so their names alone decide who may read them. */
+const ANY_RETAINED = new QueueMessage()
+
+/** The sender of one request, with the rights that it would have as an MQTT client without a client id. */
+export class SessionVisit {
+  readonly broker: Broker
+  readonly caller: Caller
+  readonly sender: Sender
+  readonly isRestricted: boolean
+  readonly #parts: VisitParts
+
+  /** @throws MqError noPermission if it would bypass the logins of MQTT; busy while the sessions are loading */
+  constructor(parts: VisitParts, request: Request) {
+    const { access, broker, management, senders } = parts
+    const { config, hostAccounts: accounts } = management
+    const gate = new DeviceGate({ access, accounts, broker, settings: deviceSettingsIn(config.properties()) })
+    const caller = senders.callerOf(request)
+    if (gate.isGuarded && !config.mayChange(request.peer))
+      throw caller.deny(
+        'MQTT has users or rules, but this port has none: run the command on the machine of the broker, or set authenticationEnabled',
+      )
+    requireLoaded(broker)
+    requireHere(broker)
+    const { user = '' } = caller
+    this.broker = broker
+    this.caller = caller
+    this.isRestricted = access.authority !== undefined && !access.authority.principal(user)?.isSuper
+    this.#parts = parts
+    if (this.isRestricted && broker.devices.passwords.get(user) !== undefined)
+      throw caller.deny(`user '${user}' may not use the commands for MQTT: a device user has the same name`)
+    const source = senders.sourceOf(request)
+    const own = gate.permitOf(user, '', source)
+    // as from a device, a message must not leave for topics or queues that anyone can read
+    const staysInside = gate.isGuarded && accounts.isOpen
+    const permit = this.isRestricted
+      ? own
+      : { ...PERMIT_ALL, hasOpenTopics: own.hasOpenTopics, mayUseExchange: () => !staysInside }
+    this.sender = { clientId: '', user, address: source.ip, permit }
+  }
+
+  mayRead(retainedName: string): boolean {
+    return this.sender.permit.mayReceive(retainedName, ANY_RETAINED)
+  }
+
+  deny(action: string): AccessDenied {
+    return this.caller.deny(`user '${this.sender.user}' may not ${action}`)
+  }
+
+  requirePort(): void {
+    requirePort(this.#parts, 'mqtt', 1883)
+  }
+}

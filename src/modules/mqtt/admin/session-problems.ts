@@ -1,0 +1,35 @@
+import type { SessionsReport } from '../model/types/admin-reports.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
+import { counted, spanText } from '../../../admin/output/rows.ts'
+import { ternmq } from '../../../admin/output/shell-words.ts'
+import { masterReportOf } from '../../../admin/reports/master-report.ts'
+import type { Problem } from '../../../admin/reports/problem.ts'
+
+/** The problem ends so long after the last loss. */
+const RECENT_MS = 15 * 60_000
+
+export function sessionsReportOf(
+  cluster: Cluster,
+  broker: BrokerAddress,
+): Promise<SessionsReport | undefined> {
+  return masterReportOf(cluster, broker, RequestCode.TERN_REPORT_SESSIONS)
+}
+
+/** Drops that clients or permissions ask for, such as by expiry, are no problem. */
+export function sessionProblems(broker: string, report: SessionsReport | undefined): Problem[] {
+  if (report?.limitAgeMs === undefined || report.limitAgeMs > RECENT_MS) return []
+  const { backlog = 0, slow = 0, tooLarge = 0 } = report.drops
+  const { overLimit = 0 } = report.refusals
+  const causes = Object.entries({
+    'at a full backlog': backlog,
+    'with QoS 0 for a slow subscriber': slow,
+    'too large for the subscriber': tooLarge,
+    'refused at a limit': overLimit,
+  }).flatMap(([cause, count]) => (count > 0 ? `${count} ${cause}` : []))
+  const count = backlog + slow + tooLarge + overLimit
+  const finding = `${broker} has dropped ${counted(count, 'MQTT message')}, the last ${spanText(report.limitAgeMs)} ago: ${causes.join(', ')}.`
+  const words = count > overLimit ? ['session', 'list', '--sort', 'dropped'] : ['mqtt', 'status']
+  const command = ternmq(...words, '--broker', broker)
+  return [{ severity: 'warning', kind: 'droppedMessages', broker, count, finding, command }]
+}

@@ -1,0 +1,121 @@
+// The data types of MQTT 5.0 §1.5. Integers are big-endian.
+//
+//     varint         seven bits per byte, the least significant first; at most four bytes
+//     binary, text   length:uint16  bytes
+import { isUtf8 } from 'node:buffer'
+import { byteAt, int32At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
+import { malformed } from './mqtt-error.ts'
+
+export const NO_BYTES: Buffer = Buffer.alloc(0)
+export const UINT16_MAX = 0xffff
+
+/** Mosquitto's and Paho's clients disconnect when they get one of these, so a publisher could block them (§5.4.9). */
+const DISALLOWED = /[\p{Cc}\p{Noncharacter_Code_Point}]/u
+
+/** Reads fields from a range of a buffer. Each method throws MqttError at its end. */
+export class FieldReader {
+  buffer = NO_BYTES
+  at = 0
+  end = 0
+
+  get hasMore(): boolean {
+    return this.at < this.end
+  }
+
+  set(buffer = NO_BYTES, at = 0, end = buffer.length): this {
+    this.buffer = buffer
+    this.at = at
+    this.end = end
+    return this
+  }
+
+  /** @returns where the skipped bytes begin */
+  skip(bytes: number): number {
+    const { at } = this
+    if (bytes > this.end - at) throw malformed('a field is longer than its packet')
+    this.at = at + bytes
+    return at
+  }
+
+  byte(): number {
+    return byteAt(this.buffer, this.skip(1))
+  }
+
+  uint16(): number {
+    return uint16At(this.buffer, this.skip(2))
+  }
+
+  uint32(): number {
+    return int32At(this.buffer, this.skip(4)) >>> 0
+  }
+
+  varint(): number {
+    for (let shift = 0, value = 0; shift < 28; shift += 7) {
+      const byte = this.byte()
+      value |= (byte & 0x7f) << shift
+      if (byte < 0x80) return value
+    }
+    throw malformed('a variable byte integer has more than four bytes')
+  }
+
+  /** Returns a view of the buffer. */
+  binary(): Buffer {
+    return this.buffer.subarray(this.skip(this.uint16()), this.at)
+  }
+
+  text(): string {
+    return this.buffer.toString('utf8', this.skipText(), this.at)
+  }
+
+  /** Checks a text without decoding it. @returns where its characters begin */
+  skipText(): number {
+    const from = this.skip(this.uint16())
+    if (isPrintableAscii(this.buffer, from, this.at)) return from
+    const bytes = this.buffer.subarray(from, this.at)
+    if (isUtf8(bytes) && !DISALLOWED.test(bytes.toString())) return from
+    throw malformed('a string is not UTF-8, or has a control character')
+  }
+
+  expectEnd(): void {
+    if (this.hasMore) throw malformed(`${this.end - this.at} bytes follow the last field`)
+  }
+}
+
+function isPrintableAscii(buffer: Buffer, from: number, end: number): boolean {
+  for (let at = from; at < end; at++) if (byteAt(buffer, at) < 0x20 || byteAt(buffer, at) > 0x7e) return false
+  return true
+}
+
+/** For a text from another protocol. */
+export function isAllowedText(text: string): boolean {
+  return !DISALLOWED.test(text) && Buffer.byteLength(text) <= UINT16_MAX
+}
+
+export function varintBytes(value: number): number {
+  return ((38 - Math.clz32(value | 1)) / 7) | 0
+}
+
+/** @returns the end */
+export function putVarint(target: Buffer, at: number, value: number): number {
+  let to = at
+  let rest = value
+  for (; rest >= 0x80; rest >>>= 7) target[to++] = rest | 0x80
+  target[to] = rest
+  return to + 1
+}
+
+export function varint(value: number): Buffer {
+  const bytes = Buffer.alloc(varintBytes(value))
+  putVarint(bytes, 0, value)
+  return bytes
+}
+
+export function uint16(value: number): Buffer {
+  return Buffer.of(value >> 8, value)
+}
+
+/** Encodes a text or binary data. */
+export function prefixed(value: string | Buffer): Buffer {
+  const bytes = Buffer.from(value)
+  return Buffer.concat([uint16(bytes.length), bytes])
+}

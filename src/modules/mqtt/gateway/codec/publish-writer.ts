@@ -1,0 +1,110 @@
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { putInt16, putInt32 } from '../../../../protocol/bytes/big-endian.ts'
+import { ByteView, copyBytes } from '../../../../protocol/bytes/byte-view.ts'
+import type { Output } from '../../../../transport/output.ts'
+import { putVarint, UINT16_MAX, varintBytes } from './fields.ts'
+import type { Level } from './packets.ts'
+import { PROPERTIES } from './properties.ts'
+
+export interface Recipient {
+  readonly output: Output
+  readonly level: Level
+  readonly packetBytesMax: number
+}
+
+/**
+ * Writes PUBLISH packets straight into the output of connections. The topic of a fan-out is encoded once, and the head
+ * is stored in its encoded form. The caller sets the fields in which the copies differ.
+ */
+export class PublishWriter {
+  header = 0
+  /** Like the next three: 0 if there is none. */
+  packetId = 0
+  expirySeconds = 0
+  subscriptionId = 0
+  alias = 0
+  /** For a copy that serves several subscriptions. */
+  subscriptionIds: readonly number[] | undefined
+  omitsTopic = false
+  #key = ''
+  #keyBytes = 0
+  readonly #topic = new ByteView()
+  readonly #source = new ByteView()
+  readonly #target = new ByteView()
+
+  constructor() {
+    // one more character shows that a topic is too long
+    this.#topic.of(Buffer.allocUnsafe(UINT16_MAX + 4))
+  }
+
+  /** @returns false if the packet would be too large */
+  write({ level, output, packetBytesMax }: Recipient, message: QueueMessage): boolean {
+    const topicBytes = this.omitsTopic ? 0 : this.#encode(message.key)
+    const propertyBytes = level === 5 ? this.#ownBytes() + message.headEnd - message.headAt : 0
+    const fieldBytes = (this.packetId > 0 ? 4 : 2) + (level === 5 ? varintBytes(propertyBytes) : 0)
+    const length = fieldBytes + topicBytes + propertyBytes + message.bodyBytes
+    const bytes = 1 + varintBytes(length) + length
+    if (bytes > packetBytesMax || topicBytes > UINT16_MAX) return false
+    output.reserve(bytes)
+    const { buffer } = output
+    this.#target.of(buffer)
+    buffer[output.at] = this.header
+    let at = putVarint(buffer, output.at + 1, length)
+    putInt16(buffer, at, topicBytes)
+    at = copyBytes(this.#target, at + 2, this.#topic, 0, topicBytes)
+    if (this.packetId > 0) {
+      putInt16(buffer, at, this.packetId)
+      at += 2
+    }
+    if (level === 5) {
+      at = this.#putOwn(buffer, putVarint(buffer, at, propertyBytes))
+      at = this.#copy(at, message.head, message.headAt, message.headEnd)
+    }
+    output.at = this.#copy(at, message.body, message.bodyAt, message.bodyEnd)
+    return true
+  }
+
+  #encode(key: string): number {
+    if (key !== this.#key) this.#keyBytes = this.#topic.buffer.write(key)
+    this.#key = key
+    return this.#keyBytes
+  }
+
+  #ownBytes(): number {
+    const { alias, expirySeconds, subscriptionId } = this
+    const bytes = (expirySeconds && 5) + (alias && 3) + idBytes(subscriptionId)
+    return this.subscriptionIds?.reduce((sum, id) => sum + idBytes(id), bytes) ?? bytes
+  }
+
+  #putOwn(buffer: Buffer, from: number): number {
+    let at = from
+    if (this.expirySeconds > 0) {
+      buffer[at] = PROPERTIES.messageExpiry.id
+      putInt32(buffer, at + 1, this.expirySeconds)
+      at += 5
+    }
+    if (this.alias > 0) {
+      buffer[at] = PROPERTIES.topicAlias.id
+      putInt16(buffer, at + 1, this.alias)
+      at += 3
+    }
+    if (this.subscriptionIds) for (const id of this.subscriptionIds) at = putId(buffer, at, id)
+    return putId(buffer, at, this.subscriptionId)
+  }
+
+  #copy(at: number, source: Buffer, from: number, end: number): number {
+    if (from === end) return at
+    this.#source.of(source)
+    return copyBytes(this.#target, at, this.#source, from, end)
+  }
+}
+
+function idBytes(subscriptionId: number): number {
+  return subscriptionId && 1 + varintBytes(subscriptionId)
+}
+
+function putId(buffer: Buffer, at: number, subscriptionId: number): number {
+  if (subscriptionId === 0) return at
+  buffer[at] = PROPERTIES.subscriptionId.id
+  return putVarint(buffer, at + 1, subscriptionId)
+}

@@ -1,0 +1,166 @@
+import type { Caller } from '../../../../access/caller.ts'
+import type { DevicePermit } from '../../model/devices/device-permit.ts'
+import { MqError } from '../../../../base/errors.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type {
+  CloseReason,
+  LinkFacts,
+  SessionClient,
+  SessionLink,
+} from '../../model/types/client.ts'
+import { hasRetain, identifierOf, qosOf } from '../../model/types/options.ts'
+import { DEFAULT_HOST } from '../../../../protocol/catalogue/hosts.ts'
+import { OptionalWebSocket } from '../../../../transport/websocket/optional-websocket.ts'
+import { SendWindow, type WindowOwner } from '../../../contract/send-window.ts'
+import { ackOf } from '../codec/acks.ts'
+import type { Connect, Version } from '../codec/connect.ts'
+import { UINT16_MAX } from '../codec/fields.ts'
+import { MqttError, REASONS } from '../codec/mqtt-error.ts'
+import { DUP, type Level, PUBLISH, PUBREL, RETAIN } from '../codec/packets.ts'
+import type { Terms } from './handshake.ts'
+import type { MqttParts, MqttPeer } from './parts.ts'
+import { NOT_STORED } from './refusal.ts'
+import { Replies } from './replies.ts'
+import { TopicAliases } from './topic-aliases.ts'
+
+const VERSIONS: Readonly<Record<Level, string>> = { 3: 'MQTT 3.1', 4: 'MQTT 3.1.1', 5: 'MQTT 5' }
+
+const ENDS: Readonly<Record<CloseReason, MqttError>> = {
+  takenOver: new MqttError('sessionTakenOver', 'another connection has the same client id'),
+  operator: new MqttError('administrativeAction', 'an operator has closed the connection'),
+  unavailable: NOT_STORED,
+  partlyRead: new MqttError(
+    'implementationSpecificError',
+    'a subscription misses the messages of other broker groups. Run ternmq cluster upgrade',
+  ),
+}
+
+/** A client that has logged in. It links a connection to a session. */
+export class Device implements SessionLink, WindowOwner, Version {
+  readonly peer: MqttPeer
+  readonly client: SessionClient
+  readonly replies: Replies
+  readonly window: SendWindow = new SendWindow(this)
+  readonly aliases: TopicAliases | undefined
+  readonly isBridge: boolean
+  readonly keepAliveSeconds: number
+  /** Whether CONNECT has asked for a session expiry, without which DISCONNECT must not. */
+  readonly hasExpiry: boolean
+  readonly receiveMax: number
+  /** Messages with QoS 2 from this connection that have no PUBREL yet. */
+  unreleasedCount = 0
+  readonly #permit: DevicePermit
+
+  /** Opens the session. @throws MqError */
+  constructor(peer: MqttPeer, connect: Connect, terms: Terms, permit: DevicePermit) {
+    const { broker, settings } = peer.parts
+    if (broker.hosts.isHidden(DEFAULT_HOST))
+      throw new MqError('notMaster', 'the sessions have moved to another broker group')
+    const { isCleanStart, level, properties, will } = connect
+    const { clientId, expirySeconds } = terms
+    const sentAliasesMax = Math.min(properties.topicAliasMaximum ?? 0, settings.mqttSentAliasesMax)
+    this.peer = peer
+    this.replies = new Replies(peer)
+    this.aliases = level === 5 ? new TopicAliases(peer, terms.aliasesMax, sentAliasesMax) : undefined
+    this.isBridge = connect.isBridge
+    this.keepAliveSeconds = terms.keepAliveSeconds
+    this.hasExpiry = Boolean(properties.sessionExpiry)
+    this.receiveMax = terms.receiveMax
+    this.#permit = permit
+    const receiveMax = properties.receiveMaximum ?? UINT16_MAX
+    this.client = broker.sessions.connect(
+      {
+        clientId,
+        user: permit.user,
+        address: peer.remote.host,
+        permit,
+        isCleanStart,
+        expirySeconds,
+        receiveMax,
+        qos2Max: level === 5 ? receiveMax : settings.mqttQos2InFlightMax,
+        will,
+      },
+      this,
+    )
+  }
+
+  get parts(): MqttParts {
+    return this.peer.parts
+  }
+
+  get level(): Level {
+    return this.peer.level
+  }
+
+  get clientId(): string {
+    return this.#permit.clientId
+  }
+
+  get caller(): Caller {
+    return this.#permit.caller
+  }
+
+  get isWritable(): boolean {
+    return this.window.isOpen
+  }
+
+  send(
+    message: QueueMessage,
+    note: number,
+    packetId: number,
+    isDuplicate: boolean,
+    identifiers?: readonly number[],
+  ): boolean {
+    const { aliases, peer } = this
+    const { writer } = peer.parts
+    const known = aliases?.sentFor(message.key)
+    const flags = (isDuplicate && packetId > 0 ? DUP : 0) | (hasRetain(note) ? RETAIN : 0)
+    writer.header = (PUBLISH << 4) | (qosOf(note) << 1) | flags
+    writer.packetId = packetId
+    writer.expirySeconds = message.ttlMs < 0 ? 0 : this.#secondsLeft(message)
+    writer.subscriptionId = identifiers ? 0 : identifierOf(note)
+    writer.subscriptionIds = identifiers
+    writer.alias = known ?? aliases?.next ?? 0
+    writer.omitsTopic = known !== undefined
+    if (!writer.write(peer, message)) return false
+    if (known === undefined && writer.alias > 0) aliases?.define(message.key)
+    this.window.count(message.bodyBytes + message.headEnd - message.headAt)
+    peer.markDirty()
+    return true
+  }
+
+  sendRelease(packetId: number, isKnown: boolean): void {
+    this.peer.send(
+      ackOf(PUBREL, this.level, packetId, isKnown ? REASONS.success : REASONS.packetIdentifierNotFound),
+    )
+  }
+
+  close(reason: CloseReason): void {
+    this.peer.close(ENDS[reason])
+  }
+
+  facts(): LinkFacts {
+    const { address, level, socket } = this.peer
+    const isWebSocket = socket instanceof OptionalWebSocket && socket.isUpgraded
+    const [plain, secure] = isWebSocket ? ['ws', 'wss'] : ['tcp', 'tls']
+    const transport = socket.tls ? secure : plain
+    return { address, protocol: VERSIONS[level], transport, keepAliveSeconds: this.keepAliveSeconds }
+  }
+
+  resumeConsumers(): void {
+    this.client.resume()
+  }
+
+  /** Closes the connection if its user may no longer have it. @returns whether it stays */
+  checkLogin(): boolean {
+    if (this.#permit.isValid) return true
+    this.peer.close(new MqttError('notAuthorized', 'the login is no longer valid'))
+    return false
+  }
+
+  /** A message in flight is sent again also after its expiry. */
+  #secondsLeft({ storedMs, ttlMs }: QueueMessage): number {
+    const waitedMs = Math.max(this.parts.broker.queues.nowMs - storedMs, 0)
+    return Math.min(Math.max(Math.ceil((ttlMs - waitedMs) / 1000), 1), 0xffff_ffff)
+  }
+}

@@ -1,0 +1,197 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { PublishResult } from '../../model/types/client.ts'
+import { PUBLISH_LIMITS } from '../../model/types/limits.ts'
+import { isValidFilter } from '../../model/types/names.ts'
+import { CLIENT_ONLY } from '../../../contract/send-window.ts'
+import { ackOf, readCode, readEnd } from '../codec/acks.ts'
+import type { FieldReader } from '../codec/fields.ts'
+import { FAILURE, MqttError, malformed, REASONS, violation } from '../codec/mqtt-error.ts'
+import {
+  DISCONNECT,
+  DUP,
+  headerOf,
+  PINGREQ,
+  PINGRESP,
+  PUBACK,
+  PUBCOMP,
+  PUBLISH,
+  PUBREC,
+  PUBREL,
+  packet,
+  SUBACK,
+  SUBSCRIBE,
+  UNSUBACK,
+  UNSUBSCRIBE,
+} from '../codec/packets.ts'
+import { type PublishScan, readPacketId } from '../codec/publish.ts'
+import { filterReply, readSubscribe, readUnsubscribe } from '../codec/subscribe.ts'
+import type { Device } from './device.ts'
+
+type Handler = (device: Device, reader: FieldReader, type: number) => void
+
+const PONG = packet(headerOf(PINGRESP))
+
+const CODES: Readonly<Record<PublishResult, number>> = {
+  accepted: REASONS.success,
+  noSubscribers: REASONS.noMatchingSubscribers,
+  denied: REASONS.notAuthorized,
+  invalid: REASONS.topicNameInvalid,
+  overLimit: REASONS.quotaExceeded,
+}
+
+const EMQX_ADVICE = {
+  '$queue/': 'to share the messages of FILTER, subscribe to $share/GROUP/FILTER',
+  '$delayed/':
+    'send a delayed message with a RocketMQ client, or through an AMQP exchange x-delayed-message that is bound to amq.topic',
+}
+
+const HANDLERS: Readonly<Record<number, Handler>> = {
+  [PUBACK]: acknowledge,
+  [PUBREC]: acknowledge,
+  [PUBREL]: acknowledge,
+  [PUBCOMP]: acknowledge,
+  [SUBSCRIBE]: subscribe,
+  [UNSUBSCRIBE]: unsubscribe,
+  [PINGREQ]: ping,
+  [DISCONNECT]: disconnect,
+}
+
+/**
+ * Handles a packet that follows CONNECT.
+ * @throws MqttError; MqError, after which the packet may be handled again
+ */
+export function handlePacket(device: Device, header: number, reader: FieldReader): void {
+  const type = header >> 4
+  if (type === PUBLISH) {
+    publishOrRefuse(device, device.parts.scan.read(header, reader, device.level))
+    return
+  }
+  const handler = HANDLERS[type]
+  // MQTT 3.1 sets DUP in all packets that it repeats, and Mosquitto accepts any flags in its PUBREL
+  const unused = device.level > 3 ? 0 : type === PUBREL ? 0xf : DUP
+  if (type === 0 || (header | unused) !== (headerOf(type) | unused))
+    throw malformed(`no packet begins with 0x${header.toString(16)}`)
+  if (!handler) throw violation(`a connected client must not send a packet of type ${type}`)
+  handler(device, reader, type)
+}
+
+/** After a disconnect, a client would repeat a message that a topic or the store never takes. */
+function publishOrRefuse(device: Device, scan: PublishScan): void {
+  try {
+    publish(device, scan)
+  } catch (error) {
+    const { clientId, level, parts, replies } = device
+    if (!(error instanceof MqError) || error.kind !== 'messageIllegal' || (level < 5 && scan.qos > 0))
+      throw error
+    parts.broker.sessions.totals.refused.invalid++
+    parts.log.warn({ clientId, reason: error.message }, 'refused a message of an MQTT client')
+    const type = scan.qos === 1 ? PUBACK : PUBREC
+    if (scan.qos > 0) replies.add(ackOf(type, level, scan.packetId, REASONS.implementationSpecificError))
+  }
+}
+
+function publish(
+  device: Device,
+  { alias, isDuplicate, isRetained, message, packetId, qos }: PublishScan,
+): void {
+  const { aliases, caller, client, level } = device
+  // MQTT.js ignores Receive Maximum. At QoS 1, backpressure makes that harmless
+  const isCounted = qos === 2 && level === 5 && !isDuplicate
+  if (isCounted && device.unreleasedCount >= device.receiveMax)
+    throw new MqttError('receiveMaximumExceeded', `more than ${device.receiveMax} messages are in flight`)
+  if (alias !== undefined && aliases) message.key = aliases.resolve(alias, message.key)
+  if (message.key === '') throw violation('a PUBLISH has neither a topic nor an alias')
+  if (message.key[0] === '$') noteEmqx(device, message.key, '$delayed/')
+  const result = client.publish(message, qos, isRetained, packetId)
+  if (caller.isLimited('send')) caller.chargeSend(CLIENT_ONLY[0], 1, message.wholeBytes)
+  if (result === 'invalid') throw new MqttError('topicNameInvalid', 'the topic of a PUBLISH has a wildcard')
+  if (isCounted && CODES[result] < FAILURE) device.unreleasedCount++
+  if (qos > 0) confirm(device, qos === 1 ? PUBACK : PUBREC, packetId, result)
+}
+
+/** Only MQTT 5 can report a refusal. As in Mosquitto, older clients get an acknowledgement for a denied message. */
+function confirm(device: Device, type: number, packetId: number, result: PublishResult): void {
+  const { level, replies } = device
+  if (result === 'overLimit' && level < 5)
+    throw new MqttError('quotaExceeded', `a PUBLISH exceeds ${PUBLISH_LIMITS}`)
+  if (result === 'denied' && !device.checkLogin()) return
+  // some clients take each code in PUBREC for a failure
+  const code = result === 'noSubscribers' && type === PUBREC ? REASONS.success : CODES[result]
+  replies.add(ackOf(type, level, packetId, code), device.client.outcome)
+}
+
+function acknowledge(device: Device, reader: FieldReader, type: number): void {
+  const { client, level } = device
+  const packetId = readPacketId(reader)
+  const code = readCode(reader, level)
+  readEnd(reader, level, 'ack')
+  if (type === PUBREL) release(device, packetId)
+  else if (type === PUBCOMP) client.completed(packetId)
+  else if (type === PUBREC && code < FAILURE) client.received(packetId)
+  else client.acknowledged(packetId)
+}
+
+function release(device: Device, packetId: number): void {
+  const isKnown = device.client.release(packetId)
+  if (device.unreleasedCount > 0) device.unreleasedCount--
+  device.replies.add(
+    ackOf(PUBCOMP, device.level, packetId, isKnown ? REASONS.success : REASONS.packetIdentifierNotFound),
+  )
+}
+
+function subscribe(device: Device, reader: FieldReader): void {
+  const { client, level } = device
+  const packetId = readPacketId(reader)
+  const filters = readSubscribe(reader, device)
+  device.parts.broker.bridge.sessions.prepareFilters(filters.map(({ filter }) => filter))
+  const codes = filters.map((options) => {
+    noteEmqx(device, options.filter, '$queue/')
+    const result = client.subscribe(checked(options.filter), options)
+    if (result === 'granted') return options.qos
+    // Paho's conformance suite requires this code for a denied filter also in MQTT 5
+    return level === 5 && result === 'overLimit' ? REASONS.quotaExceeded : FAILURE
+  })
+  answer(device, filterReply(SUBACK, level, packetId, codes))
+}
+
+function unsubscribe(device: Device, reader: FieldReader): void {
+  const { client, level } = device
+  const packetId = readPacketId(reader)
+  const codes = readUnsubscribe(reader, level).map((filter) =>
+    client.unsubscribe(checked(filter)) ? REASONS.success : REASONS.noSubscriptionExisted,
+  )
+  answer(device, filterReply(UNSUBACK, level, packetId, level === 5 ? codes : []))
+}
+
+/** As in Mosquitto, these are ordinary names. */
+function noteEmqx({ clientId, parts }: Device, name: string, prefix: keyof typeof EMQX_ADVICE): void {
+  if (name.startsWith(prefix))
+    parts.ignored.note(`EMQX's prefix ${prefix} in MQTT`, { clientId, advice: EMQX_ADVICE[prefix] })
+}
+
+function checked(filter: string): string {
+  if (isValidFilter(filter)) return filter
+  throw malformed(`the filter '${filter.slice(0, 100)}' is invalid`)
+}
+
+/** The reply must not wait longer than the retained messages that follow it. */
+function answer(device: Device, reply: Buffer): void {
+  if (!device.checkLogin()) return
+  device.replies.add(reply)
+  device.replies.seal()
+  device.peer.countSlowRequest()
+}
+
+function ping({ peer }: Device, reader: FieldReader): void {
+  reader.expectEnd()
+  peer.send(PONG)
+}
+
+function disconnect({ client, hasExpiry, level, parts, peer }: Device, reader: FieldReader): void {
+  const code = readCode(reader, level)
+  const { sessionExpiry } = readEnd(reader, level, 'disconnect')
+  if (sessionExpiry && !hasExpiry) throw violation('DISCONNECT has a session expiry, but CONNECT had none')
+  const expirySeconds = sessionExpiry && Math.min(sessionExpiry, parts.settings.mqttSessionExpirySecondsMax)
+  client.end(code === REASONS.success ? 'normal' : 'lost', expirySeconds)
+  peer.close()
+}

@@ -1,0 +1,84 @@
+import type { DevicePermit } from '../../model/devices/device-permit.ts'
+import { NEVER_SECONDS } from '../../model/types/client.ts'
+import { isValidName } from '../../model/types/names.ts'
+import type { Connect } from '../codec/connect.ts'
+import { MqttError } from '../codec/mqtt-error.ts'
+import type { Properties } from '../codec/properties.ts'
+import type { MqttParts, MqttPeer } from './parts.ts'
+import { SHUTDOWN } from './refusal.ts'
+
+/** What holds for a connection. A later change of the settings does not affect it. */
+export interface Terms {
+  readonly clientId: string
+  readonly keepAliveSeconds: number
+  readonly expirySeconds: number
+  /** Like the next two: the limit for what the client sends. */
+  readonly packetBytesMax: number
+  readonly receiveMax: number
+  readonly aliasesMax: number
+}
+
+/** @throws MqttError if the broker refuses this CONNECT from any user */
+export function termsOf(parts: MqttParts, connect: Connect): Terms {
+  const { broker, settings } = parts
+  const { isCleanStart, keepAliveSeconds, level, properties, will } = connect
+  if (broker.role.isSlave)
+    throw new MqttError('useAnotherServer', 'this broker is a slave; connect to its master')
+  if (properties.authenticationMethod !== undefined)
+    throw new MqttError('badAuthenticationMethod', 'the broker has no authentication methods; use a password')
+  if (will && !isValidName(will.message.key))
+    throw new MqttError('topicNameInvalid', 'the topic of the will is empty, or has a wildcard')
+  const expirySeconds = level === 5 || isCleanStart ? (properties.sessionExpiry ?? 0) : NEVER_SECONDS
+  // only MQTT 5 can tell the client
+  const secondsMax = level === 5 ? settings.mqttKeepAliveSecondsMax : 0
+  return {
+    clientId: clientIdOf(parts, connect),
+    keepAliveSeconds: Math.min(keepAliveSeconds, secondsMax) || keepAliveSeconds || secondsMax,
+    expirySeconds: Math.min(expirySeconds, settings.mqttSessionExpirySecondsMax),
+    packetBytesMax: Math.min(settings.mqttPacketBytesMax, broker.settings.maxMessageSize),
+    receiveMax: settings.mqttReceiveMax,
+    aliasesMax: settings.mqttReceivedAliasesMax,
+  }
+}
+
+function clientIdOf({ random, settings }: MqttParts, { clientId, isCleanStart, level }: Connect): string {
+  const lengthMax = settings.mqttClientIdLengthMax
+  if (clientId.length > lengthMax)
+    throw new MqttError('clientIdentifierNotValid', `the client id has more than ${lengthMax} characters`)
+  if (clientId !== '') return clientId
+  if (level === 5 || (level === 4 && isCleanStart)) return `auto-${random.bytes(9).toString('hex')}`
+  throw new MqttError('clientIdentifierNotValid', 'a persistent session and MQTT 3.1 require a client id')
+}
+
+export function connackProperties(connect: Connect, terms: Terms): Properties {
+  return {
+    ...(terms.clientId !== connect.clientId && { assignedClientId: terms.clientId }),
+    ...(terms.keepAliveSeconds !== connect.keepAliveSeconds && { serverKeepAlive: terms.keepAliveSeconds }),
+    ...(terms.expirySeconds < (connect.properties.sessionExpiry ?? 0) && {
+      sessionExpiry: terms.expirySeconds,
+    }),
+    maximumPacketSize: terms.packetBytesMax,
+    // Paho for Java reads a signed number. The largest one is the default, and a lower one is always allowed
+    ...(terms.receiveMax < 0xffff && { receiveMaximum: Math.min(terms.receiveMax, 0x7fff) }),
+    topicAliasMaximum: terms.aliasesMax,
+  }
+}
+
+/** Waits until users and sessions are loaded, and checks the credentials. @throws MqError, MqttError */
+export async function logIn(
+  peer: MqttPeer,
+  { password, user }: Connect,
+  clientId: string,
+): Promise<DevicePermit> {
+  const { broker, earlyClients, gate, settings } = peer.parts
+  while (!broker.queues.isServing) {
+    if (peer.isEnding) throw SHUTDOWN
+    await new Promise<void>((resolve) => earlyClients.push(resolve))
+  }
+  const { tls } = peer.socket
+  const certifiedUser = { none: undefined, CN: tls?.commonName, DN: tls?.subject }[
+    settings.mqttCertificateUser
+  ]
+  const source = { address: peer.address, ip: peer.remote.host }
+  return gate.logIn(source, { certifiedUser, clientId, password, user }, () => !peer.isEnding)
+}

@@ -1,0 +1,58 @@
+import { type ErrorKind, MqError } from '../../../../base/errors.ts'
+import type { Logger } from '../../../../base/host.ts'
+import { disconnect } from '../codec/acks.ts'
+import { connack } from '../codec/connect.ts'
+import { isAllowedText } from '../codec/fields.ts'
+import { MqttError, type Reason } from '../codec/mqtt-error.ts'
+import type { Recipient } from '../codec/publish-writer.ts'
+
+/** MQTT has few codes, and none for the other kinds. */
+const REASON_BY_KIND: Readonly<Partial<Record<ErrorKind, Reason>>> = {
+  noPermission: 'notAuthorized',
+  busy: 'serverBusy',
+  outOfMemory: 'quotaExceeded',
+  notWritable: 'quotaExceeded',
+  notSupported: 'serverUnavailable',
+  notMaster: 'serverUnavailable',
+  notLeader: 'serverUnavailable',
+  shuttingDown: 'serverUnavailable',
+  closed: 'serverUnavailable',
+}
+
+/** Replacements for the codes that these packets must not have. */
+const IN_DISCONNECT: Readonly<Partial<Record<Reason, Reason>>> = { serverUnavailable: 'serverBusy' }
+const IN_CONNACK: Readonly<Partial<Record<Reason, Reason>>> = {
+  serverShuttingDown: 'serverUnavailable',
+  sessionTakenOver: 'serverUnavailable',
+  administrativeAction: 'serverUnavailable',
+}
+
+export const SHUTDOWN: MqttError = new MqttError('serverShuttingDown', 'the broker stops or changes its role')
+
+export const NOT_STORED: MqttError = new MqttError('serverUnavailable', 'the broker could not store a change')
+
+/** Returns what the client learns of an error. An unexpected one is logged. */
+export function refusalOf(error: unknown, log: Logger): MqttError {
+  if (error instanceof MqttError) return error
+  if (error instanceof MqError)
+    return new MqttError(REASON_BY_KIND[error.kind] ?? 'implementationSpecificError', error.message)
+  log.error({ err: error }, 'could not handle a packet of an MQTT client')
+  return new MqttError('unspecifiedError', 'see the log of the broker')
+}
+
+/** Whether the client has done nothing wrong, so that its will waits for its return. */
+export function isOutage({ reason }: MqttError): boolean {
+  return reason === 'serverShuttingDown' || reason === 'serverUnavailable'
+}
+
+/** Returns the CONNACK or DISCONNECT that reports an error, if the client's version has one. */
+export function lastPacket(
+  { level, packetBytesMax }: Recipient,
+  error: MqttError,
+  isConnected: boolean,
+): Buffer | undefined {
+  const encode = isConnected ? disconnect : connack
+  const reason = (isConnected ? IN_DISCONNECT : IN_CONNACK)[error.reason] ?? error.reason
+  const explained = isAllowedText(error.message) && encode(level, reason, { reasonString: error.message })
+  return explained && explained.length <= packetBytesMax ? explained : encode(level, reason, {})
+}

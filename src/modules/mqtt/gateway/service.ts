@@ -1,0 +1,91 @@
+import { DeviceFiles } from '../model/devices/device-files.ts'
+import type { Connection } from '../../../base/host.ts'
+import { counter, gauge, type Metric, one } from '../../../base/metric.ts'
+import { readMappings } from '../model/types/topic-mappings.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO, MQTT_WARNING_INFO } from '../../../protocol/model/port-facts.ts'
+import type { GatewayFactory } from '../../contract/gateway.ts'
+import { ProbeMarks, ProbeWatch } from '../../contract/probe-marks.ts'
+import type { Service, ServiceContext } from '../../contract/service.ts'
+import { MqttCounters } from './counters.ts'
+import { PROBE_PREFIX } from './dialect.ts'
+import type { MqttGateway } from './mqtt-gateway.ts'
+import { limitsOf, type MqttSettings } from './settings.ts'
+
+/** MQTT in one process. */
+export class MqttService implements Service {
+  readonly metrics: readonly Metric<undefined>[] = [
+    gauge('ternmq_mqtt_connections', 'Connections of MQTT clients', [], () =>
+      one(this.#context.port.gateway?.connectionCount ?? 0),
+    ),
+    gauge(
+      'ternmq_mqtt_waiting_connections',
+      'MQTT connections that wait for the store, a quota or disk space',
+      [],
+      () => one(this.#counters.waiting),
+    ),
+    counter(
+      'ternmq_mqtt_closed_connections_total',
+      'MQTT connections that the broker has refused or closed',
+      ['kind'],
+      () => Object.entries(this.#counters.closed).map(([kind, value]) => ({ labels: { kind }, value })),
+    ),
+    counter(
+      'ternmq_mqtt_discarded_publishes_total',
+      'Unacknowledged MQTT publishes that the store could not take',
+      [],
+      () => one(this.#counters.discarded),
+    ),
+  ]
+  readonly #counters = new MqttCounters()
+  readonly #marks = new ProbeMarks()
+  readonly #context: ServiceContext<MqttSettings>
+  #files: DeviceFiles | undefined
+
+  constructor(context: ServiceContext<MqttSettings>) {
+    this.#context = context
+  }
+
+  async prepare(): Promise<void> {
+    this.#files = new DeviceFiles(this.#context.host, this.#context.settings)
+  }
+
+  opened(broker: Broker, { clearance }: Cluster): void {
+    broker.sessions.limits = limitsOf(this.#context.settings)
+    broker.bridge.sessions.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
+    // offline sessions and wills get their permits from the gateway, also at a group without the port
+    const serving = (): void => {
+      if (broker.catalogue.isJoined && broker.sessions.isUsed) void this.#context.port.demand(true)
+    }
+    broker.queues.listen({ serving })
+    serving()
+    this.#files?.watch(broker, () => clearance.isChecked && clearance.isCleared)
+  }
+
+  reload(): void {
+    this.#files?.reload()
+  }
+
+  async load(): Promise<GatewayFactory> {
+    const { MqttGateway } = await import('./gateway-code.ts')
+    const { management, settings } = this.#context
+    return (context) =>
+      new MqttGateway(context, { accounts: management.hostAccounts, counters: this.#counters, settings })
+  }
+
+  wrap(connection: Connection): Connection {
+    return new ProbeWatch(connection, PROBE_PREFIX, this.#marks)
+  }
+
+  facts(): Record<string, string> {
+    const { address, gateway } = this.#context.port
+    const warning = (gateway as MqttGateway | undefined)?.warning
+    if (address === '') return {}
+    return {
+      [MQTT_ADDRESS_INFO]: address,
+      [MQTT_MARKS_INFO]: this.#marks.text,
+      ...(warning && { [MQTT_WARNING_INFO]: warning }),
+    }
+  }
+}

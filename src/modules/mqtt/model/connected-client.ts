@@ -1,0 +1,98 @@
+import { MqError } from '../../../base/errors.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import type { DeliveryParts } from './delivery/delivery-parts.ts'
+import { Outbox } from './delivery/outbox.ts'
+import type { Intake } from './intake.ts'
+import type {
+  CloseReason,
+  ConnectRequest,
+  EndCause,
+  PublishResult,
+  SessionClient,
+  SessionLink,
+  SubscribeResult,
+} from './types/client.ts'
+import type { Sender } from './types/crossing.ts'
+import { type FilterOptions, noteOf, type Qos } from './types/options.ts'
+import type { Session } from './state/session.ts'
+import { PACKET_ID_BYTES } from './state/session-table.ts'
+import type { Subscriptions } from './subscriptions.ts'
+
+/** Above the memory limit, a session may still have so many open packet ids. */
+const FEW_PACKET_IDS = 64
+
+export interface ClientParts extends DeliveryParts {
+  readonly intake: Intake
+  readonly subscriptions: Subscriptions
+  ended(session: Session, cause: EndCause): void
+}
+
+/** The requests of one connection. With its base classes it is a single object, as there can be very many. */
+export class ConnectedClient extends Outbox<ClientParts> implements SessionClient, Sender {
+  readonly clientId: string
+  readonly user: string
+  readonly address: string
+  isResumed = false
+
+  constructor(parts: ClientParts, session: Session, link: SessionLink, request: ConnectRequest) {
+    super(parts, session, link, request)
+    this.clientId = session.name
+    this.user = request.user
+    this.address = request.address
+  }
+
+  get outcome(): number {
+    return this.parts.intake.outcome
+  }
+
+  publish(message: QueueMessage, qos: Qos, isRetained: boolean, packetId: number): PublishResult {
+    const { hasMemory, intake, setup, table } = this.parts
+    this.#requireOpen()
+    const isRepeated = qos === 2 && this.session.packetIds?.has(packetId)
+    intake.outcome = isRepeated ? (setup.crossing?.repeated(message.key, this) ?? 0) : 0
+    if (isRepeated) return 'accepted'
+    const hasManyIds = qos === 2 && (this.session.packetIds?.size ?? 0) >= FEW_PACKET_IDS
+    if (hasManyIds && !hasMemory('sessions', PACKET_ID_BYTES, { user: this.user, isTransient: true }))
+      return intake.refuse('overLimit', this)
+    if (intake.holdsBack(this.clientId))
+      throw new MqError('busy', 'too many messages are being routed. Try again')
+    const result = intake.publish(message, noteOf(qos, isRetained, 0), this)
+    if (qos === 2 && (result === 'accepted' || result === 'noSubscribers'))
+      table.setPacketId(this.session, packetId, 0)
+    return result
+  }
+
+  release(packetId: number): boolean {
+    if (!this.isOpen || !this.session.packetIds?.has(packetId)) return false
+    this.parts.table.setPacketId(this.session, packetId, undefined)
+    return true
+  }
+
+  subscribe(filter: string, options: FilterOptions): SubscribeResult {
+    this.#requireOpen()
+    return this.parts.subscriptions.add(this.session, filter, options, this.permit)
+  }
+
+  unsubscribe(filter: string): boolean {
+    const subscription = this.isOpen ? this.session.subscription(filter) : undefined
+    if (subscription) this.parts.subscriptions.remove(subscription)
+    return subscription !== undefined
+  }
+
+  end(cause: EndCause, expirySeconds?: number): void {
+    const { session } = this
+    if (!this.stop()) return
+    if (expirySeconds !== undefined && session.expirySeconds > 0) session.expirySeconds = expirySeconds
+    this.parts.ended(session, cause)
+  }
+
+  close(reason: CloseReason): void {
+    this.end(reason === 'unavailable' || reason === 'partlyRead' ? 'shutdown' : 'lost')
+    this.link.close(reason)
+  }
+
+  #requireOpen(): void {
+    if (!this.isOpen)
+      throw new MqError('notWritable', `the connection of ${this.clientId} has lost its session`)
+  }
+}

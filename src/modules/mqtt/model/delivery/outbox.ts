@@ -1,0 +1,158 @@
+import { DELIVERY_BYTES } from '../../../../base/heap-budget.ts'
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Delivery, Receiver, Subscription } from '../../../../broker/queues/model/receiver.ts'
+import type { ConnectRequest, SessionLink } from '../types/client.ts'
+import { matches } from '../types/names.ts'
+import { identifierOf, MERGED, qosOf } from '../types/options.ts'
+import type { SessionPermit } from '../types/permit.ts'
+import type { DropReason } from '../types/reports.ts'
+import type { Outlet, Session } from '../state/session.ts'
+import type { DeliveryParts } from './delivery-parts.ts'
+import { PacketWindow } from './packet-window.ts'
+
+/** Sends the messages of a session to its client, at the client's pace. */
+export abstract class Outbox<Parts extends DeliveryParts>
+  extends PacketWindow<Parts>
+  implements Outlet, Receiver
+{
+  readonly priority = 0
+  readonly permit: SessionPermit
+  readonly #inFlightMax: number
+  readonly #qos2Max: number
+  #phase: 'new' | 'flowing' | 'ended' = 'new'
+  #subscription: Subscription | undefined
+  /** A message whose packet id is in use. All later ones wait behind it. */
+  #held: { readonly message: QueueMessage; readonly delivery: Delivery | undefined } | undefined
+  #waiters: (() => void)[] | undefined
+
+  constructor(parts: Parts, session: Session, link: SessionLink, request: ConnectRequest) {
+    super(parts, session, link)
+    this.permit = request.permit
+    this.#inFlightMax = Math.min(request.receiveMax, parts.setup.limits.inFlightMax)
+    this.#qos2Max = request.qos2Max ?? request.receiveMax
+  }
+
+  get isOpen(): boolean {
+    return this.#phase !== 'ended' && this.parts.engine.isServing
+  }
+
+  get credit(): number {
+    if (!this.#maySend) return 0
+    const { inFlight } = this
+    if (inFlight > 0 && !this.parts.memory.hasRoom('deliveries', inFlight * DELIVERY_BYTES)) return 0
+    const free = this.#inFlightMax - inFlight
+    // the credit also sizes the reads of the queue, which stay large without QoS 2
+    return Math.max(this.qos2InFlight === 0 ? free : Math.min(free, this.#qos2Max - this.qos2InFlight), 0)
+  }
+
+  resume(): void {
+    if (!this.isOpen) return
+    if (this.#phase === 'new') {
+      const { queue } = this.session
+      this.#phase = 'flowing'
+      this.restoreIds()
+      if (queue && queue.listAt(0).count > 0 && this.isOpen) this.consume(queue)
+    }
+    this.proceed()
+  }
+
+  takesNow(note: number, planned: number): boolean {
+    const isPossible = qosOf(note) === 0 ? this.#maySend : !this.session.isStored && this.credit > planned
+    return isPossible && this.parts.backlogs.readyCount(this.session) === 0
+  }
+
+  consume(queue: Queue): void {
+    this.#subscription ??= this.parts.engine.subscribe(queue, this)
+  }
+
+  deliver(message: QueueMessage, delivery: Delivery): void {
+    this.send(message, message.note, delivery)
+    this.freed()
+  }
+
+  cancelled(): void {
+    this.#subscription = undefined
+  }
+
+  send(message: QueueMessage, note: number, delivery?: Delivery): void {
+    const qos = qosOf(note)
+    const packetId = qos === 0 ? 0 : this.idFor(message.id)
+    if (packetId < 0) {
+      this.#held = { message: message.copy(), delivery }
+      return
+    }
+    const isDuplicate = this.session.isStored && delivery?.isRedelivered === true
+    const failure = this.#write(message, note, packetId, isDuplicate)
+    if (failure) this.parts.backlogs.drop(this.session, failure)
+    if (qos > 0 && !failure) this.occupy(packetId, qos, delivery)
+    else if (qos === 2 && isDuplicate) {
+      // the client may have the id from an earlier connection, and needs its PUBREL
+      this.occupy(packetId, qos, delivery)
+      this.received(packetId)
+    } else delivery?.ack()
+  }
+
+  whenFreed(callback: () => void): void {
+    this.#waiters ??= []
+    this.#waiters.push(callback)
+  }
+
+  freed(): void {
+    const waiters = this.#waiters
+    if (!waiters) return
+    this.#waiters = undefined
+    for (const callback of waiters) callback()
+  }
+
+  protected proceed(): void {
+    const held = this.#held
+    if (held && this.permit.isValid && this.idFor(held.message.id) > 0) {
+      this.#held = undefined
+      this.send(held.message, held.message.note, held.delivery)
+    }
+    this.#subscription?.resume()
+    this.freed()
+  }
+
+  /** @returns false if it had ended before */
+  protected stop(): boolean {
+    if (this.#phase === 'ended') return false
+    this.#phase = 'ended'
+    this.session.outlet = undefined
+    this.#subscription?.cancel()
+    this.#held?.delivery?.release(false)
+    this.#held = undefined
+    this.releaseAll()
+    this.freed()
+    return true
+  }
+
+  get #maySend(): boolean {
+    return this.#phase === 'flowing' && !this.#held && this.link.isWritable && this.permit.isValid
+  }
+
+  #write(
+    message: QueueMessage,
+    note: number,
+    packetId: number,
+    isDuplicate: boolean,
+  ): DropReason | undefined {
+    const { totals } = this.parts
+    // QoS 0 is at most once
+    if (isDuplicate && packetId === 0) return 'offline'
+    if (!this.permit.mayReceive(message.key, message)) return 'denied'
+    const identifiers = (note & MERGED) === 0 ? undefined : identifiersOf(this.session, message.key)
+    if (!this.link.send(message, note, packetId, isDuplicate, identifiers)) return 'tooLarge'
+    totals.sent++
+    totals.sentBytes += message.bodyBytes
+    return undefined
+  }
+}
+
+function identifiersOf(session: Session, topic: string): number[] {
+  const identifiers: number[] = []
+  for (const { grant, name } of session.subscriptions())
+    if (identifierOf(grant) > 0 && matches(name, topic)) identifiers.push(identifierOf(grant))
+  return identifiers
+}

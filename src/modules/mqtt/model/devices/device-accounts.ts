@@ -1,0 +1,78 @@
+import type { Principal } from '../../../../auth/authority.ts'
+import { type DeviceRule, NO_RULES, PATTERNS, rulesIn, sectionOf } from './device-rules.ts'
+import type { HostAccounts } from '../../../../auth/host-accounts.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { AccessControl } from '../../../../access/access-control.ts'
+import type { DeviceSettings } from './device-settings.ts'
+
+export interface DeviceParts {
+  readonly access: AccessControl
+  readonly accounts: HostAccounts
+  readonly broker: Pick<Broker, 'devices' | 'host'>
+  readonly settings: DeviceSettings
+}
+
+/** The present users and rules of MQTT clients, which all permits share (docs/mqtt/security.md). */
+export class DeviceAccounts {
+  readonly parts: DeviceParts
+  #patternText: string | undefined
+  #patterns = NO_RULES
+
+  constructor(parts: DeviceParts) {
+    this.parts = parts
+  }
+
+  /** Changes with the device users and the rules. */
+  get revision(): number {
+    const { passwords, rules } = this.parts.broker.devices
+    return passwords.revision + rules.revision
+  }
+
+  get hasUsers(): boolean {
+    const { accounts, broker, settings } = this.parts
+    if (settings.mqttPasswordFile !== '' || settings.mqttCertificateUser !== 'none') return true
+    return broker.devices.passwords.isInForce || !accounts.isOpen
+  }
+
+  get hasRules(): boolean {
+    return this.parts.broker.devices.rules.isInForce || this.parts.settings.mqttAclFile !== ''
+  }
+
+  get allowsAnonymous(): boolean {
+    const { mqttAllowAnonymous } = this.parts.settings
+    return mqttAllowAnonymous === 'auto' ? !this.hasUsers : mqttAllowAnonymous === 'true'
+  }
+
+  /** Whether a client is the user that it names, without a proof. */
+  get trustsNames(): boolean {
+    return this.parts.settings.mqttTrustUserNames && !this.hasUsers && this.allowsAnonymous
+  }
+
+  /** Whether a rule depends on the name of a user. */
+  get hasRulesForUsers(): boolean {
+    for (const section of this.parts.broker.devices.rules.names())
+      if (section !== PATTERNS && section !== sectionOf('')) return true
+    return this.patterns.some(({ filter }) => filter.includes('%u'))
+  }
+
+  get isGuarded(): boolean {
+    return this.hasRules || this.hasUsers || !this.allowsAnonymous
+  }
+
+  get patterns(): readonly DeviceRule[] {
+    const text = this.parts.broker.devices.rules.get(PATTERNS)
+    if (text !== this.#patternText) this.#patterns = rulesIn(text)
+    this.#patternText = text
+    return this.#patterns
+  }
+
+  hashOf(user: string): string | undefined {
+    return user === '' ? undefined : this.parts.broker.devices.passwords.get(user)
+  }
+
+  /** Returns a user of the other protocols, unless a device user has its name. AMQP's built-in guest is none. */
+  brokerUser(user: string): Principal | undefined {
+    const { accounts } = this.parts
+    return accounts.isOpen || this.hashOf(user) !== undefined ? undefined : accounts.principal(user)
+  }
+}

@@ -1,0 +1,74 @@
+import { createHash, pbkdf2, pbkdf2Sync, timingSafeEqual } from 'node:crypto'
+import { promisify } from 'node:util'
+import { MqError } from '../../../../base/errors.ts'
+import type { Clock, Random } from '../../../../base/host.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import type { ScramKeys } from '../../../../auth/scram-keys.ts'
+
+const DIGEST_BYTES = 64
+const SALT_BYTES = 12
+
+/** Of new hashes. A hash with more is computed in the thread pool. */
+const ITERATIONS = 1000
+
+/** `$6$salt$digest` is SHA-512 of password and salt. `$7$iterations$salt$digest` is PBKDF2 with SHA-512. */
+const HASH = /^\$(?:6|7\$([1-9]\d{0,5}))\$([A-Za-z\d+/]{2,256}={0,2})\$([A-Za-z\d+/]{86}==)$/
+
+/** Returns a hash in Mosquitto's format. */
+export function deviceHashOf(password: string, random: Random): string {
+  const salt = random.bytes(SALT_BYTES)
+  const digest = pbkdf2Sync(password, salt, ITERATIONS, DIGEST_BYTES, 'sha512')
+  return `$7$${ITERATIONS}$${salt.toString('base64')}$${digest.toString('base64')}`
+}
+
+/** @throws MqError invalidParameter without the text, which can be a password */
+export function checkDeviceHash(text: string): void {
+  if (!HASH.test(text)) throw new MqError('invalidParameter', faultOf(text))
+}
+
+function faultOf(text: string): string {
+  if (/^\$7\$\d{7}/.test(text)) return 'the hash must have fewer than 1000000 iterations'
+  if (/^\$[67]\$/.test(text))
+    return 'the hash is incomplete, has extra characters, or is not from mosquitto_passwd'
+  if (/^(\$[\w-]+|PBKDF2)\$/.test(text))
+    return 'only the hash schemes $6$ and $7$ are supported. Set the password with ternmq device set-password'
+  return 'the password is not a hash. Convert a file of plain passwords with mosquitto_passwd -U'
+}
+
+/** Checks passwords in order and in slices, so that thousands of logins at once do not hold up other clients. */
+export class DeviceHashes {
+  readonly #slices: WorkSlices
+  readonly #pool: Pick<ScramKeys, 'enqueue'>
+  #last: Promise<unknown> = Promise.resolve()
+
+  constructor(clock: Clock, pool: Pick<ScramKeys, 'enqueue'>) {
+    this.#slices = new WorkSlices(clock)
+    this.#pool = pool
+  }
+
+  /** @param isWanted whether the client still waits. Asked before a costly hash is computed */
+  async matches(hash: string, password: Buffer, isWanted: () => boolean): Promise<boolean> {
+    const [, iterations = 0, salt = '', digest] = HASH.exec(hash) ?? []
+    if (digest === undefined) return false
+    const given = await this.#digestOf(password, Buffer.from(salt, 'base64'), Number(iterations), isWanted)
+    return given !== undefined && timingSafeEqual(given, Buffer.from(digest, 'base64'))
+  }
+
+  #digestOf(
+    password: Buffer,
+    salt: Buffer,
+    iterations: number,
+    isWanted: () => boolean,
+  ): Buffer | Promise<Buffer | undefined> {
+    if (iterations === 0) return createHash('sha512').update(password).update(salt).digest()
+    const input = [password, salt, iterations, DIGEST_BYTES, 'sha512'] as const
+    if (iterations > ITERATIONS) return this.#pool.enqueue(() => promisify(pbkdf2)(...input), isWanted)
+    const compute = async (): Promise<Buffer | undefined> => {
+      if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+      return isWanted() ? pbkdf2Sync(...input) : undefined
+    }
+    const digest = this.#last.then(compute, compute)
+    this.#last = digest
+    return digest
+  }
+}

@@ -1,0 +1,41 @@
+import type { SessionsReport } from './types/admin-reports.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { ReportSlices } from '../../../broker/admin/reports/report-page.ts'
+
+export interface Backlogs {
+  messages: number
+  bytes: number
+  inFlight: number
+  longest: number
+  shared: number
+}
+
+/** Takes constant time. */
+export function sessionsReport({ host, sessions: { counts, totals } }: Broker): SessionsReport {
+  const { dropped: drops, lastLimitMs, received, refused: refusals, sent } = totals
+  const limitAgeMs = lastLimitMs === 0 ? undefined : Math.max(host.clock.nowMs() - lastLimitMs, 0)
+  return { ...counts, received, sent, drops, refusals, limitAgeMs }
+}
+
+/**
+ * Reads all sessions in slices. A broker that does not serve them reports none.
+ * @throws MqError busy if the broker stops meanwhile
+ */
+export async function backlogCensus(broker: Broker): Promise<Backlogs> {
+  const sums = { messages: 0, bytes: 0, inFlight: 0, longest: 0, shared: 0 }
+  if (!broker.queues.isServing) return sums
+  const [{ reports }, slices] = [broker.sessions, new ReportSlices(broker)]
+  for (const id of reports.ids()) {
+    const { backlog = 0, backlogBytes = 0, inFlight = 0 } = reports.session(id) ?? {}
+    sums.messages += backlog
+    sums.bytes += backlogBytes
+    sums.inFlight += inFlight
+    sums.longest = Math.max(sums.longest, backlog)
+    if (slices.isDue()) await slices.pause()
+  }
+  for (const { backlog } of reports.shares()) {
+    sums.shared += backlog
+    if (slices.isDue()) await slices.pause()
+  }
+  return sums
+}

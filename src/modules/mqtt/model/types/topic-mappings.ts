@@ -1,0 +1,18 @@
+import { isShared, isValidFilter } from './names.ts'
+
+/** Sends the messages whose names match a filter to a topic. */
+export interface TopicMapping {
+  readonly filter: string
+  readonly topic: string
+}
+
+/** Reads `FILTER=TOPIC;FILTER=TOPIC`. @returns undefined if the text has another form */
+export function readMappings(text: string): TopicMapping[] | undefined {
+  const mappings: TopicMapping[] = []
+  for (const item of text.split(';').filter((each) => each.trim() !== '')) {
+    const [, filter = '', topic = ''] = /^(.*\S)\s*=\s*([\w%|-]+)$/.exec(item.trim()) ?? []
+    if (!isValidFilter(filter) || isShared(filter)) return undefined
+    mappings.push({ filter, topic })
+  }
+  return mappings
+}

@@ -1,0 +1,89 @@
+import { ClientError } from '../../../../client/client-error.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { type BrokerAddress, isMaster } from '../../../../admin/cluster/cluster.ts'
+import { namesrvValueOf } from '../../../../admin/topics/queue-lists.ts'
+import type { ImportJob } from './import-job.ts'
+
+/** Namespace at the target's NameServers with the pairs of each source. */
+const NAMESPACE = 'TERN_IMPORT'
+
+/** The masters of both clusters, and which one gets the queues of which. */
+export interface BrokerPairs {
+  readonly sources: readonly BrokerAddress[]
+  readonly targets: readonly BrokerAddress[]
+  /** Names of targets by those of sources. */
+  readonly names: ReadonlyMap<string, string>
+}
+
+/**
+ * Brokers keep their names if the target has them all. Otherwise each target gets consecutive sources. Clients
+ * sort queues by broker, so each queue keeps its place among all, and a key its queue.
+ * @param sources sorted names, as are `targets`
+ */
+export function pairNames(sources: readonly string[], targets: readonly string[]): Map<string, string> {
+  const hasAll = sources.every((name) => targets.includes(name))
+  const share = Math.min(targets.length / sources.length, 1)
+  return new Map(
+    sources.map((name, index) => [name, hasAll ? name : (targets[Math.floor(index * share)] ?? '')]),
+  )
+}
+
+/**
+ * Finds the masters. The pairs of an earlier run stay, so that a broker that is down is waited for.
+ * @throws ClientError notMaster if one is down; invalidParameter if both clusters have a broker in common
+ */
+export async function brokerPairsOf(job: ImportJob): Promise<BrokerPairs> {
+  const { context, options, source } = job
+  const [ofSource, ofTarget] = await Promise.all([source.brokers(), context.cluster.brokers()])
+  const shared = ofSource.find(({ address }) => ofTarget.some((other) => other.address === address))
+  if (shared)
+    throw new ClientError(
+      'invalidParameter',
+      `Source and target are the same: both have the broker at ${shared.address}. The target needs NameServers of its own; name them with -n or --context.`,
+    )
+  const earlier = pairsIn(await namesrvValueOf(context.cluster, keyOf(job)))
+  const sources = mastersOf(ofSource, {
+    side: 'source',
+    cluster: options.sourceCluster,
+    needed: earlier.keys(),
+  })
+  const targets = mastersOf(ofTarget, { side: 'target', cluster: options.cluster, needed: earlier.values() })
+  const namesOf = (brokers: readonly BrokerAddress[]): string[] => brokers.map(({ brokerName }) => brokerName)
+  return { sources, targets, names: new Map([...pairNames(namesOf(sources), namesOf(targets)), ...earlier]) }
+}
+
+/** Stores the pairs for later runs. */
+export async function keepPairs(job: ImportJob, { names }: BrokerPairs): Promise<void> {
+  const { cluster } = job.context
+  const value = [...names].map((pair) => pair.map(encodeURIComponent).join('=')).join(';')
+  if (value !== (await namesrvValueOf(cluster, keyOf(job))))
+    await cluster.eachNamesrv(RequestCode.PUT_KV_CONFIG, { ...keyOf(job), value })
+}
+
+function pairsIn(text: string | undefined): Map<string, string> {
+  const pairs = [...(text ?? '').matchAll(/([^;=]+)=([^;=]+)/g)]
+  return new Map(pairs.map(([, from = '', to = '']) => [decodeURIComponent(from), decodeURIComponent(to)]))
+}
+
+function keyOf({ options, source }: ImportJob): { namespace: string; key: string } {
+  const addresses = source.client.admin.namesrvAddresses.toSorted().join(',')
+  return { namespace: NAMESPACE, key: [addresses, options.sourceCluster].filter(Boolean).join('/') }
+}
+
+function mastersOf(
+  all: readonly BrokerAddress[],
+  { side, cluster, needed }: { side: string; cluster: string | undefined; needed: Iterable<string> },
+): BrokerAddress[] {
+  const chosen = all.filter((broker) => (cluster ?? broker.cluster) === broker.cluster)
+  const masters = chosen.filter(isMaster).sort((one, other) => (one.brokerName < other.brokerName ? -1 : 1))
+  const missing = [...needed, ...chosen.map(({ brokerName }) => brokerName)].find(
+    (name) => !masters.some(({ brokerName }) => brokerName === name),
+  )
+  if (missing !== undefined)
+    throw new ClientError('notMaster', `${missing} of the ${side} has no running master`)
+  if (masters.length > 0) return masters
+  throw new ClientError(
+    'notMaster',
+    `the ${side} has no broker${cluster === undefined ? '' : ` of cluster ${cluster}`}`,
+  )
+}

@@ -1,0 +1,43 @@
+import { decodeKvTable } from '../../../../protocol/body/kv-table.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { keepQueueLists, ORDER_NAMESPACE, type OrderedTopic } from '../../../../admin/topics/queue-lists.ts'
+import { type ImportJob, unlessLacking } from './import-job.ts'
+import type { TopicCopy } from './topic-copy.ts'
+
+/** A topic on a broker of the target. */
+interface PlacedTopic {
+  readonly brokerName: string
+  readonly copy: TopicCopy
+}
+
+/**
+ * Gives the topics that have a fixed queue list at the source one with the brokers of the target.
+ * @param placed sorted by broker
+ */
+export async function importQueueLists(
+  { context, options, report, source }: ImportJob,
+  placed: readonly PlacedTopic[],
+): Promise<void> {
+  const response = await unlessLacking(
+    source.namesrv(RequestCode.GET_KVLIST_BY_NAMESPACE, { namespace: ORDER_NAMESPACE }),
+  )
+  const lists = response ? decodeKvTable(response.body) : new Map<string, string>()
+  const items = new Map<string, string[]>()
+  const ordered: OrderedTopic[] = []
+  for (const { brokerName, copy } of placed.filter(({ copy }) => lists.has(copy.topic))) {
+    const { topic, parts } = copy
+    const own = parts.map(({ source: broker, config }) => `${broker.brokerName}:${config.writeQueueNums}`)
+    items.set(topic, [...(items.get(topic) ?? []), ...own])
+    ordered.push({ topic, brokerName, queues: copy.config.writeQueueNums, wasOrdered: false })
+  }
+  for (const [name, all] of items)
+    if (lists.get(name)?.replace(/;$/, '') !== all.join(';'))
+      report.leave({
+        what: 'topic',
+        name,
+        reason:
+          'Its fixed queue list does not have all queues in the order of their brokers, so keys move to other queues. Let the consumers finish before producers send to the target.',
+      })
+  for (const reason of options.dryRun ? [] : await keepQueueLists(context.cluster, ordered))
+    report.leave({ what: 'topic', name: 'with a fixed queue list', reason })
+}

@@ -1,0 +1,193 @@
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { groupOfTopic } from '../../../../protocol/model/names.ts'
+import { REMOTE_STORAGE } from '../../../../protocol/model/remote-storage.ts'
+import { RESERVE_TIME } from '../../../../protocol/model/reserve-time.ts'
+import {
+  encodeSubscriptionGroupList,
+  type SubscriptionGroupConfig,
+} from '../../../../protocol/model/subscription-group-config.ts'
+import { encodeTopicConfigList, type TopicConfig } from '../../../../protocol/model/topic-config.ts'
+import type { BrokerAddress } from '../../../../admin/cluster/cluster.ts'
+import { mapTogether, requestParts } from '../../../../admin/cluster/many-requests.ts'
+import { putTopicsOfGroup } from '../../../../admin/cluster-file/broker-plan.ts'
+import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
+import { type FileGroup, groupOfEntry } from '../../../../admin/cluster-file/group-entry.ts'
+import type { Held } from '../../../../admin/cluster-file/held-state.ts'
+import { type FileTopic, hasOtherKafka, topicEntry, topicOfEntry } from '../../../../admin/cluster-file/topic-entry.ts'
+import { attempt, type ImportJob, isRefused } from './import-job.ts'
+
+/** A master of the target with its tables. */
+export interface TargetTables {
+  readonly broker: BrokerAddress
+  readonly held: Held
+}
+
+/** A request that takes a list of topics or groups. */
+interface ListRequest<Config> {
+  readonly what: 'topic' | 'group'
+  readonly code: number
+  /** The request that only checks the list. */
+  readonly checkCode: number
+  readonly encode: (configs: readonly Config[]) => Buffer
+  readonly nameOf: (config: Config) => string
+}
+
+const TOPICS: ListRequest<TopicConfig> = {
+  what: 'topic',
+  code: RequestCode.UPDATE_AND_CREATE_TOPIC_LIST,
+  checkCode: RequestCode.TERN_CHECK_TOPIC_LIST,
+  encode: encodeTopicConfigList,
+  nameOf: ({ topicName }) => topicName,
+}
+
+const GROUPS: ListRequest<SubscriptionGroupConfig> = {
+  what: 'group',
+  code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST,
+  checkCode: RequestCode.TERN_CHECK_GROUP_LIST,
+  encode: encodeSubscriptionGroupList,
+  nameOf: ({ groupName }) => groupName,
+}
+
+/** Names of the entries that a broker has got, and of those that it has refused. */
+interface Put {
+  readonly created: readonly string[]
+  readonly refused: readonly string[]
+}
+
+/** Creates the topics that a broker lacks. The others only get the queues that they lack. */
+export async function importTopics(
+  job: ImportJob,
+  target: TargetTables,
+  wanted: readonly TopicConfig[],
+): Promise<Put> {
+  const { held } = target
+  const changes = wanted.flatMap((config) => {
+    const { topicName: name } = config
+    const [entry, now] = [topicEntry(config), entryOf(held.topics, name)]
+    noteKafka(job, held, name, [entry, now])
+    if (!now) warnOfLimits(job, name, entry)
+    else if (isKeptLocal(entry) && !isKeptLocal(now))
+      job.context.warn(
+        `${name} has ${REMOTE_STORAGE}=false only at the source. A target with a bucket uploads its messages.`,
+      )
+    if (!now || held.isSystem(name)) return [topicOfEntry(name, entry, undefined)]
+    const isSmall = now.readQueues < entry.readQueues || now.writeQueues < entry.writeQueues
+    const readQueues = Math.max(now.readQueues, entry.readQueues)
+    const kept = { ...now, readQueues, writeQueues: Math.max(now.writeQueues, entry.writeQueues) }
+    // operators stop the producers of the source by its permission
+    if (groupOfTopic(name) === undefined)
+      noteDifference(job, 'topic', name, [{ ...entry, readQueues, perm: now.perm, kafka: now.kafka }, kept])
+    return isSmall ? [topicOfEntry(name, kept, now)] : []
+  })
+  const { created, refused } = await putAll(job, target, TOPICS, changes)
+  return { created: created.filter((name) => !held.configs.has(name)), refused }
+}
+
+/** Creates the groups that a broker lacks, and adds the bans and request modes that they lack. */
+export async function importGroups(
+  job: ImportJob,
+  target: TargetTables,
+  wanted: ReadonlyMap<string, FileGroup>,
+): Promise<Put> {
+  const { broker, held } = target
+  const missing = [...wanted].filter(([name]) => !entryOf(held.groups, name))
+  const put = await putAll(
+    job,
+    target,
+    GROUPS,
+    missing.map(([name, entry]) => groupOfEntry(name, entry, undefined)),
+  )
+  const refused = new Set(put.refused)
+  await mapTogether(
+    [...wanted].filter(([name]) => !refused.has(name)),
+    async ([group, entry]) => {
+      const now = entryOf(held.groups, group)
+      if (now)
+        noteDifference(job, 'group', group, [{ ...entry, unreadable: now.unreadable, modes: now.modes }, now])
+      if (job.options.dryRun) return
+      const unreadable = [...entry.unreadable, ...(now?.unreadable ?? [])]
+      const both = { ...entry, unreadable, modes: { ...entry.modes, ...now?.modes } }
+      await attempt(job, { what: 'group', name: group }, () =>
+        putTopicsOfGroup(job.context.cluster, broker.address, { group, wanted: both, now }),
+      )
+    },
+  )
+  return put
+}
+
+function isKeptLocal({ kafka }: FileTopic): boolean {
+  return kafka?.[REMOTE_STORAGE]?.toLowerCase() === 'false'
+}
+
+/** RocketMQ and TernMQ before 0.12.0 store these without deleting anything. */
+function warnOfLimits({ context }: ImportJob, topic: string, { attributes, kafka }: FileTopic): void {
+  const limits = Object.entries({
+    [RESERVE_TIME]: attributes[RESERVE_TIME],
+    'retention.bytes': kafka?.['retention.bytes'],
+  })
+  for (const [name, value] of limits)
+    if (Number(value) > 0)
+      context.warn(
+        `${topic} has ${name}=${value}. The target deletes messages beyond that, also if the source does not.`,
+      )
+}
+
+/** Kafka's topic settings decide how long records live, so different ones can lose imported records. */
+function noteKafka(
+  { report }: ImportJob,
+  { knowsKafka }: Held,
+  topic: string,
+  [entry, now]: readonly [FileTopic, FileTopic | undefined],
+): void {
+  const leave = (reason: string): void =>
+    report.leave({ what: 'topic', name: `${topic} (Kafka's settings)`, reason })
+  const textOf = ({ kafka = {} }: FileTopic): string =>
+    Object.entries(kafka)
+      .map((pair) => pair.join('='))
+      .join(' ') || 'none'
+  if (entry.kafka && !knowsKafka)
+    leave(
+      `The target is an earlier TernMQ, which lacks ${textOf(entry)}: the records expire with its log files. Update it, and set these with ternmq apply.`,
+    )
+  else if (entry.kafka && now && hasOtherKafka(entry, now))
+    leave(
+      `The source has ${textOf(entry)}. The topic exists at the target, and keeps its own: ${textOf(now)}. Change them with ternmq apply or kafka-configs.sh before records expire there.`,
+    )
+}
+
+function noteDifference<Entry extends object>(
+  { report }: ImportJob,
+  what: 'topic' | 'group',
+  name: string,
+  [wanted, kept]: readonly [Entry, Entry],
+): void {
+  const fields = (Object.keys(wanted) as (keyof Entry & string)[]).filter(
+    (field) => JSON.stringify(wanted[field]) !== JSON.stringify(kept[field]),
+  )
+  if (fields.length === 0) return
+  const order = fields.includes('writeQueues' as keyof Entry & string) ? ', so keys move to other queues' : ''
+  const reason = `It exists at the target, and keeps its other ${fields.join(', ')}${order}. ternmq ${what} create changes that.`
+  report.leave({ what, name, reason })
+}
+
+/** Sends many entries in each request. If the broker refuses one, single requests find it. */
+async function putAll<Config>(
+  job: ImportJob,
+  { broker }: TargetTables,
+  { what, code, checkCode, encode, nameOf }: ListRequest<Config>,
+  configs: readonly Config[],
+): Promise<Put> {
+  const put = (list: readonly Config[]): Promise<unknown> =>
+    job.context.cluster.broker(broker.address, job.options.dryRun ? checkCode : code, {}, encode(list))
+  const refused = new Set<string>()
+  for (const part of requestParts(configs, encode))
+    try {
+      await put(part)
+    } catch (error) {
+      if (!isRefused(error)) throw error
+      for (const config of part)
+        if (!(await attempt(job, { what, name: nameOf(config) }, () => put([config]))))
+          refused.add(nameOf(config))
+    }
+  return { created: configs.map(nameOf).filter((name) => !refused.has(name)), refused: [...refused] }
+}

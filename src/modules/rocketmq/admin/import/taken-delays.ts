@@ -1,0 +1,98 @@
+import { createHash } from 'node:crypto'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { IMPORTED_DELAY } from '../../../../protocol/message/import-mark.ts'
+import type { MessageExt } from '../../../../protocol/message/message-codec.ts'
+import { PropertyName } from '../../../../protocol/message/message-properties.ts'
+import { SystemTopic } from '../../../../protocol/model/names.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
+import { QueueReader } from '../../../../admin/groups/queue-reader.ts'
+import { recallKeyOf, type SourceDelay } from './source-delays.ts'
+import type { TargetBroker } from './target-broker.ts'
+
+const READ_COUNT = 1024
+
+/**
+ * The delayed messages that a broker of the target has got. The source delivers them too, and these copies must
+ * not be imported. They do not refer to their originals, so they are recognised by what both have in common.
+ */
+export class TakenDelays {
+  /** Hashes of messages, of their places at the source, and of the keys that recall them. */
+  readonly #hashes = new Set<string>()
+
+  /** Reads them from the timers of the broker. Those that were deleted with their topic do not count. */
+  static async of(target: TargetBroker, signal: AbortSignal): Promise<TakenDelays> {
+    const { cluster, broker } = target
+    const deletions = new Map<string, Awaited<ReturnType<TargetBroker['deletionOf']>>>()
+    const isGone = async ({ commitLogOffset, properties }: MessageExt): Promise<boolean> => {
+      const topic = properties.get(PropertyName.REAL_TOPIC) ?? ''
+      const deletion = deletions.get(topic) ?? (await target.deletionOf(topic))
+      deletions.set(topic, deletion)
+      const { deletedEnd = 0, deletedMs = 0 } = deletion
+      return (
+        commitLogOffset < deletedEnd && Number(properties.get(PropertyName.TIMER_DELIVER_MS)) <= deletedMs
+      )
+    }
+    const taken = new TakenDelays()
+    const queue = { topic: SystemTopic.TIMER, queueId: 0 }
+    const { extFields } = await cluster.broker(broker.address, RequestCode.GET_MIN_OFFSET, queue)
+    const end = Number(
+      (await cluster.broker(broker.address, RequestCode.GET_MAX_OFFSET, queue)).extFields.offset,
+    )
+    const from = { queue: { ...queue, brokerName: broker.brokerName }, offset: Number(extFields.offset) }
+    const reader = new QueueReader(cluster, broker.address, from)
+    while (reader.offset < end && !signal.aborted) {
+      const messages = await reader.next(READ_COUNT)
+      if (messages.length === 0) break
+      for (const timer of messages) {
+        const mark = timer.properties.get(IMPORTED_DELAY)
+        if (mark !== undefined && !(await isGone(timer))) taken.add(mark)
+      }
+    }
+    return taken
+  }
+
+  /** The value of IMPORTED_DELAY for a delayed message. */
+  static markOf(brokerName: string, delay: SourceDelay): string {
+    const { message, isRecall } = delay
+    const place = hashOf([
+      brokerName,
+      message.topic,
+      message.queueId,
+      message.queueOffset,
+      message.storeTimestamp,
+    ])
+    if (isRecall) return `${place} ${hashOf(['recall', recallKeyOf(delay)])}`
+    const recall = message.topic === SystemTopic.TIMER ? [hashOf([recallKeyOf(delay)])] : []
+    return [place, identityOf(brokerName, message, delay), ...recall].join(' ')
+  }
+
+  /** @param mark a result of `markOf` */
+  add(mark: string): void {
+    for (const hash of mark.split(' ')) this.#hashes.add(hash)
+  }
+
+  /** Whether the target lacks a message that waits at the source, or the recall of one that it has. */
+  lacks(delay: SourceDelay, mark: string): boolean {
+    const [place = '', identity = ''] = mark.split(' ')
+    if (this.#hashes.has(place)) return false
+    if (delay.isRecall) return this.#hashes.has(hashOf([recallKeyOf(delay)])) && !this.#hashes.has(identity)
+    // the source stores a distant timer again from time to time
+    return !(delay.message.properties.has(PropertyName.TIMER_ROLL_TIMES) && this.#hashes.has(identity))
+  }
+
+  /** Whether a message in a queue of the source is the delivery of one that the target has. */
+  isDelivered(brokerName: string, message: MessageExt): boolean {
+    return this.#hashes.size > 0 && this.#hashes.has(identityOf(brokerName, message, message))
+  }
+}
+
+function identityOf(brokerName: string, message: MessageExt, { topic, queueId }: TopicQueue): string {
+  const { bodyCrc, bornHost, bornTimestamp, properties, reconsumeTimes } = message
+  const id = properties.get(PropertyName.UNIQ_KEY)
+  return hashOf([brokerName, topic, queueId, id, bornTimestamp, bornHost.port, reconsumeTimes, bodyCrc])
+}
+
+/** 96 bits, so that a million messages have no two the same. */
+function hashOf(parts: readonly (string | number | undefined)[]): string {
+  return createHash('sha256').update(parts.join('\u0001')).digest().toString('base64url', 0, 12)
+}

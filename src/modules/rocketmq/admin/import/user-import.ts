@@ -1,0 +1,231 @@
+import { usernameOf } from '../../../../auth/acl-table.ts'
+import { ClientError } from '../../../../client/client-error.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { JsonFields } from '../../../../protocol/json/json-fields.ts'
+import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
+import {
+  type FileAcl,
+  flatRights,
+  heldAcl,
+  objectsOf,
+  partsOf,
+  putRight,
+  putUser,
+} from '../../../../admin/cluster-file/acl-file.ts'
+import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
+import { namesrvHasUsers } from '../../../../admin/users/namesrv-users.ts'
+import { withSecret } from '../../../../admin/users/user-secret.ts'
+import { UserServers } from '../../../../admin/users/user-servers.ts'
+import type { BrokerPairs } from './broker-pairs.ts'
+import { attempt, type ImportJob, unlessLacking } from './import-job.ts'
+import { settingsOf } from './source-broker.ts'
+
+const RIGHT_KINDS = [
+  { part: 'rights', policyType: 'Custom' },
+  { part: 'defaultRights', policyType: 'Default' },
+] as const
+
+const NO_ACL =
+  'The target has no users. Set authenticationEnabled and authorizationEnabled on it and run the import again, or use --skip-users.'
+
+const NO_SECRET =
+  'The source does not return its secret. Start the source with superUsersReadSecrets=true, or create the user with ternmq acl create-user. Then run the import again.'
+
+const NO_ACCOUNT_SECRET =
+  'It is an ACL 1.0 account, whose secret the source does not return. Copy it from plain_acl.yml of the source to that of the target, which needs aclEnable=true.'
+
+const NO_PLAIN_ACL = 'It is an ACL 1.0 account. Set aclEnable=true on the target, and run the import again.'
+
+const NO_ACCOUNT_LIST =
+  'The source has aclEnable, but does not list its accounts. Copy plain_acl.yml of the source to the target, which needs aclEnable=true.'
+
+const NO_WHITE_ADDRESSES =
+  'TernMQ has no global white addresses. Give the clients at these addresses an account, and let them sign their requests.'
+
+/** Gives the target the users and permissions that it lacks. Those that it has stay as they are. */
+export class UserImport {
+  readonly #job: ImportJob
+  /** What was created on some server, so that it counts once. */
+  readonly #created = new Set<string>()
+
+  constructor(job: ImportJob) {
+    this.#job = job
+  }
+
+  /** @throws ClientError */
+  async run({ sources, targets }: BrokerPairs): Promise<void> {
+    const job = this.#job
+    for (const source of sources)
+      await attempt(job, { what: 'user', name: `all of ${source.brokerName}` }, async () => {
+        await this.#accounts(source, targets)
+        const acl = await heldAcl(job.source, source.address)
+        if (acl) await this.#copyToAll(source, acl, targets)
+      })
+  }
+
+  async #copyToAll(source: BrokerAddress, acl: FileAcl, targets: readonly BrokerAddress[]): Promise<void> {
+    const { context, options } = this.#job
+    const servers = targets.map(({ address }) => address)
+    // a user whom these do not know gets no routes
+    for (const address of context.cluster.client.admin.namesrvAddresses)
+      if (await namesrvHasUsers(context.cluster, address)) servers.push(address)
+    for (const address of servers) await this.#copyAcl(source, acl, address)
+    if (!options.dryRun) for (const target of targets) await this.#reachSlaves(source, acl, target)
+  }
+
+  async #reachSlaves(source: BrokerAddress, acl: FileAcl, target: BrokerAddress): Promise<void> {
+    const { context, report } = this.#job
+    if (!(await heldAcl(context.cluster, target.address))) return
+    const servers = await UserServers.of(context, { broker: target.brokerName, withNamesrv: false })
+    for (const { address } of servers.others) await this.#copyAcl(source, acl, address)
+    await servers.awaitSlaves()
+    const reason = servers.failure([target])
+    if (reason !== undefined) report.leave({ what: 'user', name: `all of ${source.brokerName}`, reason })
+  }
+
+  async #copyAcl(source: BrokerAddress, acl: FileAcl, address: string): Promise<void> {
+    const { context, report } = this.#job
+    const now = await heldAcl(context.cluster, address)
+    if (now) {
+      await this.#rights(acl, { now, address, users: await this.#users(source, acl, { now, address }) })
+      return
+    }
+    for (const name of Object.keys(acl.users)) report.leave({ what: 'user', name, reason: NO_ACL })
+  }
+
+  /** @returns the users that the server has afterwards */
+  async #users(
+    source: BrokerAddress,
+    acl: FileAcl,
+    { now, address }: { now: FileAcl; address: string },
+  ): Promise<Set<string>> {
+    const job = this.#job
+    const users = new Set(Object.keys(now.users))
+    const { body } = await job.source.broker(source.address, RequestCode.AUTH_LIST_USER)
+    for (const listed of objectsOf(body, 'users')) {
+      const username = listed.text('username', '')
+      const [entry, known] = [entryOf(acl.users, username), entryOf(now.users, username)]
+      if (entry && known && (known.type !== entry.type || known.status !== entry.status)) {
+        const reason =
+          'It exists at the target, and keeps its other type or status. ternmq acl update-user changes that.'
+        job.report.leave({ what: 'user', name: username, reason })
+      }
+      if (!entry || known) continue
+      const password = (await withSecret(job.source, source.address, listed)).fields.optionalText('password')
+      const user = { username, user: { ...entry, password }, isNew: true }
+      if (!password) job.report.leave({ what: 'user', name: username, reason: NO_SECRET })
+      else if (await this.#create('user', username, () => putUser(job.context.cluster, address, user)))
+        users.add(username)
+    }
+    return users
+  }
+
+  async #rights(
+    acl: FileAcl,
+    { now, address, users }: { now: FileAcl; address: string; users: ReadonlySet<string> },
+  ): Promise<void> {
+    const { context, report } = this.#job
+    const subjects = new Set(Object.keys({ ...now.rights, ...now.defaultRights }))
+    for (const { part, policyType } of RIGHT_KINDS) {
+      const known = flatRights(now[part])
+      for (const [name, right] of Object.entries(flatRights(acl[part]))) {
+        const [subject] = partsOf(name)
+        const there = entryOf(known, name)
+        if (there && textOf(there) !== textOf(right))
+          report.leave({
+            what: 'permission',
+            name,
+            reason: 'The target has another one, which stays. ternmq acl change replaces it.',
+          })
+        if (there || !users.has(usernameOf(subject))) continue
+        const put = (): Promise<void> =>
+          putRight(context.cluster, address, { name, right, policyType, isNew: !subjects.has(subject) })
+        if (await this.#create('permission', name, put)) subjects.add(subject)
+      }
+    }
+  }
+
+  /** ACL 1.0 accounts. Only some RocketMQ releases return their secrets. */
+  async #accounts(source: BrokerAddress, masters: readonly BrokerAddress[]): Promise<void> {
+    const { context, report } = this.#job
+    const accounts = await this.#accountsOf(source)
+    if (accounts.length === 0) return
+    for (const { address } of masters) await this.#copyAccounts(accounts, address)
+    // ACL 1.0 accounts are not replicated, and the next leader would refuse their clients
+    const replicas = (await context.cluster.brokers()).filter(({ address, brokerName }) =>
+      masters.some((master) => master.brokerName === brokerName && master.address !== address),
+    )
+    for (const { address } of replicas)
+      await this.#copyAccounts(accounts, address).catch((error: unknown) => {
+        if (!(error instanceof ClientError)) throw error
+        const reason = `${error.message}. Give this replica the plain_acl.yml of its master or leader.`
+        report.leave({ what: 'user', name: `accounts at ${address}`, reason })
+      })
+  }
+
+  async #copyAccounts(accounts: readonly JsonFields[], address: string): Promise<void> {
+    const { context, report } = this.#job
+    const known = (await plainAclAt(context.cluster, address))?.accounts.map((account) =>
+      account.text('accessKey'),
+    )
+    for (const account of accounts) {
+      const name = account.text('accessKey')
+      if (known?.includes(name)) continue
+      const put = (): Promise<unknown> =>
+        context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, fieldsOf(account))
+      if (!account.optionalText('secretKey')) report.leave({ what: 'user', name, reason: NO_ACCOUNT_SECRET })
+      else if (known) await this.#create('user', name, put)
+      else report.leave({ what: 'user', name, reason: NO_PLAIN_ACL })
+    }
+  }
+
+  /** The accounts that the source lists. Reports the rest of its ACL 1.0. */
+  async #accountsOf(source: BrokerAddress): Promise<JsonFields[]> {
+    const { report, source: cluster } = this.#job
+    const plain = await plainAclAt(cluster, source.address)
+    if (
+      !plain &&
+      (await settingsOf({ servers: cluster, address: source.address })).get('aclEnable') === 'true'
+    )
+      report.leave({ what: 'user', name: `accounts of ${source.brokerName}`, reason: NO_ACCOUNT_LIST })
+    for (const name of plain?.whiteAddresses ?? [])
+      report.leave({ what: 'permission', name, reason: NO_WHITE_ADDRESSES })
+    return plain?.accounts ?? []
+  }
+
+  async #create(what: 'user' | 'permission', name: string, put: () => Promise<unknown>): Promise<boolean> {
+    const job = this.#job
+    if (!job.options.dryRun && !(await attempt(job, { what, name }, put))) return false
+    if (!this.#created.has(`${what} ${name}`)) job.report.counts[`${what}s`]++
+    this.#created.add(`${what} ${name}`)
+    return true
+  }
+}
+
+function textOf({ actions, decision, from }: FileAcl['rights'][string][string]): string {
+  return `${actions.toSorted()} ${decision} ${from.toSorted()}`
+}
+
+/** Undefined for a broker without ACL 1.0, and for one that does not have the request. */
+async function plainAclAt(
+  cluster: Cluster,
+  address: string,
+): Promise<{ accounts: JsonFields[]; whiteAddresses: readonly string[] } | undefined> {
+  const response = await unlessLacking(cluster.broker(address, RequestCode.GET_BROKER_CLUSTER_ACL_CONFIG))
+  if (!response) return undefined
+  const fields = JsonFields.ofBody(response.body, 'accounts')
+  return {
+    accounts: fields.objects('plainAccessConfigs', (each) => each),
+    whiteAddresses: fields.texts('globalWhiteAddrs'),
+  }
+}
+
+function fieldsOf(account: JsonFields): Record<string, string | boolean | undefined> {
+  const texts = ['accessKey', 'secretKey', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm']
+  return {
+    ...Object.fromEntries(texts.map((name) => [name, account.optionalText(name)])),
+    admin: account.flag('admin', false),
+    topicPerms: account.texts('topicPerms').join(','),
+    groupPerms: account.texts('groupPerms').join(','),
+  }
+}

@@ -1,0 +1,170 @@
+import type { Operation } from '../../../access/operation.ts'
+import { consumingAccess, groupAccess, topicAccess } from '../../../auth/accesses.ts'
+import type { Access } from '../../../auth/policy.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { parseRecallHandle } from '../../../protocol/message/recall-handle.ts'
+import type { Call } from './call.ts'
+import type { ClientSessions } from './clients/client-sessions.ts'
+import { syncLiteSubscription } from './clients/lite-subscription.ts'
+import type { Resource, Settings } from './codec/generated/definition.ts'
+import type { methods } from './codec/generated/service.ts'
+import type { RawRequest } from './forwarding.ts'
+import { groupOf, topicOf } from './names.ts'
+import type { ReceiptCalls } from './receive/receipt-calls.ts'
+import { brokerOfReceipt } from './receive/receipt-handle.ts'
+import type { ReceiptRenewal } from './receive/receipt-renewal.ts'
+import type { ReceiveCalls } from './receive/receive.ts'
+import type { Routes } from './routes.ts'
+import { endTransaction } from './send/end-transaction.ts'
+import { recallMessage } from './send/recall.ts'
+import { type SendCalls, topicOfAll } from './send/send.ts'
+import { parseTransactionId } from './send/transaction-id.ts'
+import { OK } from './status.ts'
+import { StatusOnly, type StreamCall } from './stream-call.ts'
+
+export type MethodName = keyof typeof methods
+export type RequestOf<Name extends MethodName> = ReturnType<(typeof methods)[Name]['request']['read']>
+
+/** How the calls of a method are handled. All functions may throw, and the error becomes the response. */
+export interface Handler<Request, Kind extends Call> extends Operation<Request> {
+  permissions(request: Request): readonly Access[]
+  /** Its name in the audit log, for a lookup whose refusals get an entry. The protocol has no administration. */
+  readonly lookup?: string
+  handle(request: Request, call: Kind, raw: RawRequest): void | Promise<void>
+  /** Returns the broker that has the message of a call. Default, and if it is not known: this one. */
+  ownerOf?(request: Request): {
+    readonly brokerName: string | undefined
+    readonly topic: Resource | undefined
+  }
+}
+
+export type Handlers<Kind extends Call> = { readonly [Name in MethodName]?: Handler<RequestOf<Name>, Kind> }
+
+export interface HandlerParts {
+  readonly broker: Broker
+  readonly routes: Routes
+  readonly sends: SendCalls
+  readonly receives: ReceiveCalls
+  readonly receipts: ReceiptCalls
+  readonly renewal: ReceiptRenewal
+  readonly sessions: ClientSessions
+}
+
+/** The methods whose calls may come from another broker. */
+export function messageHandlers({ broker, receipts, sends }: HandlerParts): Handlers<Call> {
+  const ownerOf = ({ receiptHandle, topic }: { receiptHandle: string; topic: Resource | undefined }) => ({
+    brokerName: brokerOfReceipt(receiptHandle),
+    topic,
+  })
+  return {
+    SendMessage: {
+      skipsBarrier: true,
+      permissions: ({ messages }) => sending(topicOfAll(messages)),
+      handle: (request, call, raw) => sends.send(request, call, raw),
+    },
+    EndTransaction: {
+      permissions: producing,
+      ownerOf: ({ topic, transactionId }) => ({
+        brokerName: parseTransactionId(transactionId).brokerName,
+        topic,
+      }),
+      handle: (request, call) => endTransaction(broker, request, call),
+    },
+    RecallMessage: {
+      permissions: producing,
+      ownerOf: ({ recallHandle, topic }) => ({
+        brokerName: parseRecallHandle(recallHandle).brokerName,
+        topic,
+      }),
+      handle: (request, call) => recallMessage(broker, request, call),
+    },
+    AckMessage: {
+      permissions: consuming,
+      ownerOf: ({ entries, topic }) => ({
+        brokerName: brokerOfReceipt(entries[0]?.receiptHandle ?? ''),
+        topic,
+      }),
+      handle: (request, call) => receipts.ack(request, call),
+    },
+    ChangeInvisibleDuration: {
+      permissions: consuming,
+      ownerOf,
+      handle: (request, call) => receipts.changeInvisible(request, call),
+    },
+    ForwardMessageToDeadLetterQueue: {
+      permissions: consuming,
+      ownerOf,
+      handle: (request, call) => receipts.deadLetter(request, call),
+    },
+  }
+}
+
+/** The other methods, without Telemetry. */
+export function clientHandlers({
+  broker,
+  receives,
+  renewal,
+  routes,
+  sessions,
+}: HandlerParts): Handlers<StreamCall> {
+  return {
+    QueryRoute: {
+      lookup: 'GRPC_QUERY_ROUTE',
+      permissions: ({ topic }) => [topicAccess(topicOf(topic), ['Pub', 'Sub'])],
+      handle: (request, call) => routes.queryRoute(request, call),
+    },
+    QueryAssignment: {
+      permissions: consuming,
+      handle: (request, call) => routes.queryAssignment(request, call),
+    },
+    ReceiveMessage: {
+      permissions: ({ group, messageQueue }) => consuming({ group, topic: messageQueue?.topic }),
+      handle: (request, call) => receives.receive(request, call),
+    },
+    SyncLiteSubscription: {
+      permissions: consuming,
+      handle: (request, call) => syncLiteSubscription({ broker, sessions }, request, call),
+    },
+    Heartbeat: {
+      permissions: membership,
+      handle: (request, call) => sessions.heartbeat(request, call),
+    },
+    NotifyClientTermination: {
+      permissions: membership,
+      handle: ({ group }, call) => {
+        if (group) broker.lite.subscriptions.end(group.name, call.caller.clientId)
+        sessions.terminated(call.caller)
+        renewal.terminated(call.caller.key)
+        call.respond(StatusOnly, { status: OK })
+      },
+    },
+  }
+}
+
+/** Returns the permissions that a client needs for its settings. */
+export function settingsAccesses({ publishing, subscription }: Settings): Access[] {
+  const group = subscription?.group
+  return [
+    ...(publishing?.topics ?? []).flatMap((topic) => producing({ topic })),
+    ...membership({ group }),
+    ...(subscription?.subscriptions ?? []).flatMap(({ topic }) => consuming({ group, topic })),
+  ]
+}
+
+/** `Pub` on a group is for transactional ids. As with remoting, only its consumers may add retries. */
+function sending(topic: string): Access[] {
+  const access = topicAccess(topic, ['Pub'])
+  return access.resource.type === 'Group' ? [access, topicAccess(topic, ['Sub'])] : [access]
+}
+
+function producing({ topic }: { topic: Resource | undefined }): Access[] {
+  return [topicAccess(topicOf(topic), ['Pub'])]
+}
+
+function consuming({ group, topic }: { group: Resource | undefined; topic: Resource | undefined }): Access[] {
+  return consumingAccess(topicOf(topic), groupOf(group), ['Sub'])
+}
+
+function membership({ group }: { group: Resource | undefined }): Access[] {
+  return group?.name ? [groupAccess(groupOf(group), ['Sub'])] : []
+}

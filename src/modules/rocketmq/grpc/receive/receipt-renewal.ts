@@ -1,0 +1,145 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { Timer } from '../../../../base/host.ts'
+import { StepRunner, type Steps } from '../../../../base/steps.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { HeldMessage } from '../../model/pop/pop-acks.ts'
+import type { GrpcSettings } from '../grpc-parts.ts'
+
+/** Both times are those of RocketMQ's proxy. A hanging listener loses its message after `RENEWED_MS_MAX`. */
+const AHEAD_MS = 10_000
+const RENEWED_MS_MAX = 3 * 3_600_000
+
+const INTERVAL_MS_MAX = 1000
+
+/** Invisible time of the messages that a client has left behind. */
+const RELEASED_MS = 1000
+
+export interface HeldDelivery extends HeldMessage {
+  /** 1 for the first delivery. */
+  readonly attempt: number
+}
+
+/** The messages of one response to a push consumer. */
+export interface Receipts {
+  /** The client may have missed the response if it is lost. Renewals would then block the messages for hours. */
+  readonly connection: { readonly isClosed: boolean }
+  readonly popTimeMs: number
+  /** Monotonic time of the response. */
+  readonly sinceMs: number
+  messages: readonly HeldDelivery[]
+}
+
+/** Keeps the messages of push consumers invisible while their listeners work. Their handles stay the same. */
+export class ReceiptRenewal {
+  readonly #broker: Broker
+  readonly #settings: GrpcSettings
+  readonly #runner: StepRunner
+  /** By `GrpcCaller.key`, then by the attempt id of the receive if it has one. */
+  readonly #clients = new Map<string, Map<string | Receipts, Receipts>>()
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(broker: Broker, settings: GrpcSettings) {
+    this.#broker = broker
+    this.#settings = settings
+    this.#runner = new StepRunner(broker.host.clock)
+  }
+
+  add(client: string, attemptId: string | undefined, receipts: Receipts): void {
+    const all = this.#clients.get(client) ?? new Map()
+    this.#clients.set(client, all.set(attemptId || receipts, receipts))
+    this.#arm()
+  }
+
+  /** Called for each receive. A client repeats an attempt id if it has not got the response. */
+  repeated(client: string, attemptId: string): void {
+    this.#clients.get(client)?.delete(attemptId)
+  }
+
+  /**
+   * Called when the client has set the invisible time of a message itself.
+   * @returns the message if it was being renewed
+   */
+  forget(client: string, { popTimeMs, queueId, queueOffset, topic }: HeldMessage): HeldDelivery | undefined {
+    for (const receipts of this.#clients.get(client)?.values() ?? []) {
+      if (receipts.popTimeMs !== popTimeMs) continue
+      const found = receipts.messages.find(
+        (each) => each.queueOffset === queueOffset && each.queueId === queueId && each.topic === topic,
+      )
+      if (!found) continue
+      receipts.messages = receipts.messages.filter((each) => each !== found)
+      return found
+    }
+    return undefined
+  }
+
+  /** Called when a client shuts down. Other members get its messages soon. */
+  terminated(client: string): void {
+    for (const { messages } of this.#clients.get(client)?.values() ?? []) this.release(messages)
+    this.#clients.delete(client)
+  }
+
+  /** Makes messages visible soon, because their client will not consume them. */
+  release(messages: readonly HeldMessage[]): void {
+    const { host } = this.#broker
+    if (this.#isStopped) return
+    for (const message of messages)
+      if (this.#broker.acksOf(message).visibleMs(message) !== undefined)
+        this.#renew(message, host.clock.nowMs() + RELEASED_MS)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    this.#runner.stop()
+  }
+
+  #arm(): void {
+    if (this.#timer || this.#isStopped || this.#clients.size === 0) return
+    const { clock, log } = this.#broker.host
+    this.#timer = clock.after(Math.min(this.#settings.defaultInvisibleTimeMills / 8, INTERVAL_MS_MAX), () => {
+      this.#timer = undefined
+      this.#runner.begin(this.#renewing(), (error) =>
+        log.error({ err: error }, 'could not renew receipts; retrying'),
+      )
+      this.#arm()
+    })
+  }
+
+  *#renewing(): Steps {
+    const { clock } = this.#broker.host
+    for (const [client, all] of this.#clients) {
+      for (const [key, receipts] of all) {
+        const isOver = receipts.connection.isClosed || clock.monoMs() - receipts.sinceMs > RENEWED_MS_MAX
+        receipts.messages = isOver ? [] : this.#renewHeld(receipts.messages)
+        if (receipts.messages.length === 0) all.delete(key)
+        yield
+      }
+      if (all.size === 0 && this.#clients.get(client) === all) this.#clients.delete(client)
+    }
+  }
+
+  /** @returns the messages that are not acknowledged yet */
+  #renewHeld(messages: readonly HeldDelivery[]): HeldDelivery[] {
+    const { host } = this.#broker
+    const invisibleMs = this.#settings.defaultInvisibleTimeMills
+    const nowMs = host.clock.nowMs()
+    return messages.filter((message) => {
+      const visibleMs = this.#broker.acksOf(message).visibleMs(message)
+      if (visibleMs === undefined) return false
+      if (visibleMs - nowMs < Math.min(AHEAD_MS, invisibleMs / 2)) this.#renew(message, nowMs + invisibleMs)
+      return true
+    })
+  }
+
+  /** If the log is not writable, the message is delivered again at its former time. */
+  #renew(message: HeldMessage, visibleMs: number): void {
+    const { host } = this.#broker
+    try {
+      this.#broker.acksOf(message).renew(message, visibleMs)
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      host.log.debug({ ...message, error: error.message }, 'could not renew a receipt')
+    }
+  }
+}

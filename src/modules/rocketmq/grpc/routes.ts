@@ -1,0 +1,186 @@
+import type { Endpoint } from '../../../base/host.ts'
+import { SetTable } from '../../../base/set-table.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { isIpV6 } from '../../../protocol/bytes/host-address.ts'
+import { isReadable, isWritable } from '../../../protocol/model/permission.ts'
+import { addressesFor, apartFrom, canLookElsewhere, portsFor } from './client-addresses.ts'
+import { type Draft, encodeFramed } from './codec/codec.ts'
+import {
+  AddressScheme,
+  Code,
+  type Endpoints,
+  type MessageQueue,
+  Permission,
+} from './codec/generated/definition.ts'
+import {
+  type QueryAssignmentRequest,
+  QueryAssignmentResponse,
+  type QueryRouteRequest,
+  QueryRouteResponse,
+} from './codec/generated/service.ts'
+import type { GrpcCaller } from './grpc-caller.ts'
+import type { BrokerRoute, GrpcCluster } from './grpc-parts.ts'
+import { groupOf, missingTopic, topicOf } from './names.ts'
+import { acceptedTypesOf } from './send/message-types.ts'
+import { OK, Refusal } from './status.ts'
+import type { StreamCall } from './stream-call.ts'
+
+/** Queue id for all queues of a broker. */
+const ANY_QUEUE = -1
+
+/** Each loop keeps a stream open, and a connection has a limited number of them. */
+const FIFO_LOOPS_MAX = 64
+
+/** The lookups of one round follow each other within this time. */
+const LOOKUPS_MS = 200
+
+/**
+ * Lookups of one client that wait for NameServers or other brokers. An official client has at most the 1,024 calls of
+ * one connection, and those that it has given up.
+ */
+const CLIENT_LOOKUPS_MAX = 4096
+
+/** QueryRoute and QueryAssignment. */
+export class Routes {
+  readonly #broker: Broker
+  readonly #cluster: GrpcCluster
+  /** By `GrpcCaller.key`. A cancelled call counts until its route is loaded. */
+  readonly #waiting = new SetTable<string, StreamCall>()
+
+  constructor(broker: Broker, cluster: GrpcCluster) {
+    this.#broker = broker
+    this.#cluster = cluster
+  }
+
+  /**
+   * Returns the brokers of a topic.
+   * @throws MqError topicNotExist, and as `GrpcCluster.routeOf`
+   */
+  async require(topic: string): Promise<readonly BrokerRoute[]> {
+    const brokers = await this.#cluster.routeOf(topic)
+    if (brokers.length > 0) return brokers
+    throw missingTopic(topic)
+  }
+
+  async queryRoute(request: QueryRouteRequest, call: StreamCall): Promise<void> {
+    const routes = await this.#lookUp(topicOf(request.topic), call).catch((error) => {
+      this.#release(call, [], request.endpoints)
+      throw error
+    })
+    // A route can have megabytes, and many calls get theirs at once. So each is encoded when its client has room for it
+    const respond = (): void => {
+      if (call.isClosed) return
+      const messageQueues = queuesOf(routes, request, call.caller)
+      call.end(encodeFramed(QueryRouteResponse, { status: OK, messageQueues }))
+      this.#release(call, routes, request.endpoints)
+    }
+    call.whenCommitted(() => call.connection.whenReady({ run: respond }))
+  }
+
+  /**
+   * A push consumer receives in one loop for each assignment, and each receive reads all queues of a broker.
+   * A FIFO group gets a loop for each queue, because a loop consumes one message at a time.
+   */
+  async queryAssignment(request: QueryAssignmentRequest, call: StreamCall): Promise<void> {
+    const [topic, group] = [topicOf(request.topic), groupOf(request.group)]
+    const readable = (await this.#lookUp(topic, call)).filter(
+      (route) => isReadable(route.perm) && route.readQueueNums > 0,
+    )
+    if (readable.length === 0)
+      throw new Refusal(
+        Code.FORBIDDEN,
+        `topic ${topic} has no readable queue. Change that with ternmq topic perm`,
+      )
+    const isFifo =
+      this.#broker.groups.get(group)?.consumeMessageOrderly && !this.#broker.lite.isBound(group, topic)
+    const assignments = readable.flatMap((route) => {
+      const shared = {
+        topic: request.topic,
+        broker: brokerOf(route, call.caller, request.endpoints),
+        permission: permissionOf(route, 0),
+      }
+      const ids = isFifo
+        ? Array.from({ length: Math.min(route.readQueueNums, FIFO_LOOPS_MAX) }, (_, id) => id)
+        : [ANY_QUEUE]
+      return ids.map((id) => ({ messageQueue: { ...shared, id } }))
+    })
+    call.respond(QueryAssignmentResponse, { status: OK, assignments })
+    this.#release(call, readable, request.endpoints)
+  }
+
+  /** @throws Refusal, and as `require` */
+  async #lookUp(topic: string, call: StreamCall): Promise<readonly BrokerRoute[]> {
+    const { key } = call.caller
+    if (this.#waiting.countOf(key) >= CLIENT_LOOKUPS_MAX)
+      throw new Refusal(
+        Code.TOO_MANY_REQUESTS,
+        `a client may wait for at most ${CLIENT_LOOKUPS_MAX} routes at once. Try again when it has their responses`,
+      )
+    this.#waiting.add(key, call)
+    try {
+      return await this.require(topic)
+    } finally {
+      this.#waiting.delete(key, call)
+    }
+  }
+
+  /**
+   * Clients keep a silent connection for many minutes, but give up an attempt to connect within seconds. So each round
+   * of lookups gets a new connection, and a client whose member hangs gets a route without it (decision 0040).
+   */
+  #release(
+    { caller, connection }: StreamCall,
+    routes: readonly BrokerRoute[],
+    accessPoint: Endpoints | undefined,
+  ): void {
+    if (!this.#broker.settings.isRaftMember) return
+    const routed = routes.map((route) => routedOf(route, caller, accessPoint))
+    if (canLookElsewhere(accessPoint?.addresses ?? [], routed, caller.language))
+      connection.finishIfUnused(LOOKUPS_MS)
+  }
+}
+
+function queuesOf(
+  routes: readonly BrokerRoute[],
+  request: QueryRouteRequest,
+  caller: GrpcCaller,
+): Draft<MessageQueue>[] {
+  return routes.flatMap((route) => {
+    const shared = {
+      topic: request.topic,
+      broker: brokerOf(route, caller, request.endpoints),
+      acceptMessageTypes: acceptedTypesOf(route.messageType),
+    }
+    const length = Math.max(route.readQueueNums, route.writeQueueNums, 1)
+    return Array.from({ length }, (_, id) => ({ ...shared, id, permission: permissionOf(route, id) }))
+  })
+}
+
+function brokerOf(
+  route: BrokerRoute,
+  caller: GrpcCaller,
+  accessPoint: Endpoints | undefined,
+): Draft<MessageQueue['broker']> {
+  return { name: route.brokerName, endpoints: endpointsOf(routedOf(route, caller, accessPoint)) }
+}
+
+function routedOf(
+  route: BrokerRoute,
+  caller: GrpcCaller,
+  accessPoint: Endpoints | undefined,
+): readonly Endpoint[] {
+  const given = accessPoint?.addresses ?? []
+  return apartFrom(given, addressesFor(portsFor(route, given[0]?.host), caller), caller.clientId)
+}
+
+function endpointsOf(addresses: readonly Endpoint[]): Draft<Endpoints> {
+  const host = addresses.at(-1)?.host ?? ''
+  if (isIpV6(host)) return { scheme: AddressScheme.IPv6, addresses }
+  return { scheme: /^[\d.]+$/.test(host) ? AddressScheme.IPv4 : AddressScheme.DOMAIN_NAME, addresses }
+}
+
+function permissionOf({ perm, readQueueNums, writeQueueNums }: BrokerRoute, id: number): number {
+  const mayRead = isReadable(perm) && id < readQueueNums
+  if (isWritable(perm) && id < writeQueueNums) return mayRead ? Permission.READ_WRITE : Permission.WRITE
+  return mayRead ? Permission.READ : Permission.NONE
+}

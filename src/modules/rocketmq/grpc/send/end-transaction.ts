@@ -1,0 +1,27 @@
+import type { MqError } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { Call } from '../call.ts'
+import { TransactionResolution, TransactionSource } from '../codec/generated/definition.ts'
+import type { EndTransactionRequest } from '../codec/generated/service.ts'
+import { topicOf } from '../names.ts'
+import { OK } from '../status.ts'
+import { StatusOnly } from '../stream-call.ts'
+import { parseTransactionId } from './transaction-id.ts'
+
+/** EndTransaction. Without a resolution, the producer does not know the state yet, and gets another check. */
+export function endTransaction({ transactions }: Broker, request: EndTransactionRequest, call: Call): void {
+  const { resolution, source, transactionId } = request
+  const group = topicOf(request.topic)
+  const { physicalOffset, queueOffset } = parseTransactionId(transactionId)
+  const done = (error: MqError | undefined): void =>
+    error ? call.refuse(error) : call.respond(StatusOnly, { status: OK })
+  const isCommit = resolution === TransactionResolution.COMMIT
+  if (!isCommit && resolution !== TransactionResolution.ROLLBACK) {
+    done(undefined)
+    return
+  }
+  // Go names no source when it responds to a check
+  const isFromCheck = source !== TransactionSource.SOURCE_CLIENT
+  const ending = isCommit ? 'COMMITTED' : 'ROLLED_BACK'
+  transactions.end({ group, physicalOffset, queueOffset, ending, isFromCheck }, done)
+}

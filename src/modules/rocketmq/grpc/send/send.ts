@@ -1,0 +1,239 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { Steps } from '../../../../base/steps.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import { recallHandleText } from '../../../../protocol/message/recall-handle.ts'
+import { groupOfTopic } from '../../../../protocol/model/names.ts'
+import { isWritable } from '../../../../protocol/model/permission.ts'
+import type { Call } from '../call.ts'
+import { Code, type Message } from '../codec/generated/definition.ts'
+import type { SendMessageRequest } from '../codec/generated/service.ts'
+import { forward, type RawRequest } from '../forwarding.ts'
+import type { GrpcCaller } from '../grpc-caller.ts'
+import type { GrpcParts } from '../grpc-parts.ts'
+import { topicOf } from '../names.ts'
+import type { Routes } from '../routes.ts'
+import { quoted, Refusal, statusOf } from '../status.ts'
+import { accepts } from './message-types.ts'
+import { chooseQueue } from './queue-choice.ts'
+import { SendResponse } from './send-response.ts'
+import { type SendLimits, type SentMessage, sentMessageOf } from './sent-message.ts'
+
+const MESSAGES_MAX = 10_000
+
+/** A request of at most so many messages is handled in one step. */
+const FEW_MESSAGES = 64
+
+/** A request that has passed the checks of its messages. */
+interface Send {
+  readonly call: Call
+  readonly raw: RawRequest
+  readonly topic: string
+  readonly messages: readonly SentMessage[]
+}
+
+interface Parts extends Pick<GrpcParts, 'cluster' | 'settings'> {
+  readonly broker: Broker
+  readonly routes: Routes
+  /** Notes who can be asked about the transactions of a topic. */
+  readonly sessions: { produces(caller: GrpcCaller, topic: string): void }
+}
+
+/**
+ * SendMessage. The messages of a request are all checked first, and then stored in one queue, in their order.
+ * The gateway chooses the queue, as RocketMQ's proxy does: clients differ, and some choose none.
+ */
+export class SendCalls {
+  readonly #parts: Parts
+  /** Number of requests by topic. */
+  readonly #turns = new WeakMap<Topic, number>()
+  #routedCount = 0
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  send({ messages: given }: SendMessageRequest, call: Call, raw: RawRequest): void | Promise<void> {
+    const topic = topicOfAll(given)
+    const messages: SentMessage[] = []
+    const send = { call, raw, topic, messages }
+    if (given.length > FEW_MESSAGES) return this.#sendMany(given, messages, send)
+    const limits = this.#limits()
+    let bytes = 0
+    for (const message of given) bytes += add(messages, sentMessageOf(message, topic, limits, bytes))
+    return this.#place(send)
+  }
+
+  async #sendMany(given: readonly Message[], messages: SentMessage[], send: Send): Promise<void> {
+    const limits = this.#limits()
+    function* checking(): Steps {
+      let bytes = 0
+      for (const message of given) {
+        bytes += add(messages, sentMessageOf(message, send.topic, limits, bytes))
+        yield
+      }
+    }
+    await this.#inSteps(send, checking())
+    await this.#place(send)
+  }
+
+  /** Stores the messages here if that needs no route. */
+  #place(send: Send): void | Promise<void> {
+    const { role, topics } = this.#parts.broker
+    const { call, messages } = send
+    if (call.forwardedQueueId !== undefined) return this.#store(send, call.forwardedQueueId)
+    this.#admit(send)
+    const topic = topics.get(send.topic)
+    const isOpen = topic && isWritable(topics.routedPermOf(topic)) && !role.isSlave
+    const group = messages[0]?.group
+    if (!isOpen || group !== undefined || topic.config.writeQueueNums === 0) return this.#route(send, group)
+    const turn = this.#turns.get(topic) ?? 0
+    this.#turns.set(topic, turn + 1)
+    return this.#store(send, turn % topic.config.writeQueueNums)
+  }
+
+  async #route(send: Send, group: string | undefined): Promise<void> {
+    const { broker, cluster, routes } = this.#parts
+    const { call, raw, topic } = send
+    const available = await routes.require(topic)
+    // a message group keeps its queue
+    const unavailable = group === undefined ? [] : cluster.unavailableOf(topic)
+    const all = [...available, ...unavailable].sort((one, other) =>
+      one.brokerName < other.brokerName ? -1 : 1,
+    )
+    const queue = chooseQueue(all, group ?? this.#routedCount++)
+    if (!queue)
+      throw new MqError(
+        'noPermission',
+        `topic ${topic} has no writable queue: see its perm, and brokerPermission`,
+      )
+    if (unavailable.some(({ brokerName }) => brokerName === queue.brokerName))
+      throw new MqError(
+        'busy',
+        `the queue of this message group is on ${queue.brokerName}, which is unavailable. Try again`,
+      )
+    const { brokerName } = broker.settings
+    const { isSlave } = broker.role
+    if (queue.brokerName === brokerName && !isSlave) await this.#store(send, queue.queueId)
+    else await forward(cluster, { ...queue, topic }, call, raw)
+  }
+
+  /** @throws MqError busy */
+  #admit({ call: { caller }, messages, topic }: Send): void {
+    const { sessions } = this.#parts
+    if (messages.some(isTransactional)) sessions.produces(caller, topic)
+    if (!caller.isLimited('send')) return
+    const bytes = messages.reduce((sum, { body }) => sum + body.length, 0)
+    caller.admitSend({ topic }, messages.length, bytes)
+  }
+
+  #store(send: Send, queueId: number): void | Promise<void> {
+    const { call, messages } = send
+    this.#checkTopic(send)
+    const response = new SendResponse(this.#parts.broker, call, messages)
+    if (messages.length > FEW_MESSAGES) return this.#inSteps(send, this.#storing(send, queueId, response))
+    for (let index = 0; index < messages.length; index++)
+      if (!this.#storeOne(send, queueId, response, index)) return undefined
+    return response.sent()
+  }
+
+  *#storing(send: Send, queueId: number, response: SendResponse): Steps {
+    for (let index = 0; index < send.messages.length; index++) {
+      if (!this.#storeOne(send, queueId, response, index)) return
+      yield
+    }
+    response.sent()
+  }
+
+  /** @returns false if the broker has refused the message */
+  #storeOne(
+    { call, messages, topic }: Send,
+    queueId: number,
+    response: SendResponse,
+    index: number,
+  ): boolean {
+    const { sender, sends, settings } = this.#parts.broker
+    const { body, bornTimestampMs, id: messageId, properties } = messages[index] as SentMessage
+    try {
+      sends.send({ topic, queueId, peer: call.caller, body, properties, bornTimestampMs }, response, index)
+    } catch (error) {
+      if (index === 0) throw error
+      response.refused(index, statusOf(error))
+      return false
+    }
+    const timerOutMs = sender.diversion?.timerOutMs
+    if (timerOutMs === undefined) return true
+    // the handle contains a time within the second in which the message is due
+    const handle = { topic, brokerName: settings.brokerName, deliverMs: timerOutMs + 1, messageId }
+    response.setRecallHandle(index, recallHandleText(handle))
+    return true
+  }
+
+  /** @throws Refusal; MqError topicNotExist, notSupported */
+  #checkTopic({ messages, topic }: Send): void {
+    const { broker, settings } = this.#parts
+    const topicType = broker.topics.require(topic).config.attributes.get('message.type')
+    if (broker.mappings.get(topic))
+      throw new MqError('notSupported', `${topic} is a static topic, which gRPC clients cannot use`)
+    if (!settings.enableTopicMessageTypeCheck || groupOfTopic(topic) !== undefined) return
+    for (const { type } of messages)
+      if (!accepts(topicType, type))
+        throw new Refusal(
+          Code.MESSAGE_PROPERTY_CONFLICT_WITH_TYPE,
+          `the message has the type ${type}, but topic ${topic} has message.type=${topicType ?? 'NORMAL'}. ` +
+            `Use another topic, or: ternmq topic create ${topic} --attributes +message.type=${type === 'LITE' ? type : 'MIXED'}`,
+        )
+  }
+
+  #inSteps({ call, raw }: Send, steps: Steps): void | Promise<void> {
+    return this.#parts.broker.longRequests.run({ peer: call.caller, body: raw.body }, steps)
+  }
+
+  #limits(): SendLimits {
+    const { broker, settings } = this.#parts
+    return {
+      bodyBytesMax: broker.settings.maxMessageSize,
+      delayMsMax: Math.min(settings.maxDelayTimeMills, broker.settings.timerMaxDelaySec * 1000),
+      nowMs: broker.host.clock.nowMs(),
+    }
+  }
+}
+
+/**
+ * Returns the topic of a request.
+ * @throws Refusal
+ */
+export function topicOfAll(messages: readonly Message[]): string {
+  if (messages.length === 0) throw new Refusal(Code.MESSAGE_CORRUPTED, 'the request has no message')
+  if (messages.length > MESSAGES_MAX)
+    throw new Refusal(
+      Code.PAYLOAD_TOO_LARGE,
+      `a request may have at most ${MESSAGES_MAX} messages, got ${messages.length}`,
+    )
+  const topic = topicOf(messages[0]?.topic)
+  for (const { topic: other } of messages)
+    if (other?.name !== topic)
+      throw new Refusal(
+        Code.MESSAGE_CORRUPTED,
+        `all messages of a request must have one topic, got ${topic} and ${quoted(other?.name ?? '')}`,
+      )
+  return topic
+}
+
+/**
+ * @returns the size of its body
+ * @throws Refusal
+ */
+function add(messages: SentMessage[], message: SentMessage): number {
+  if (messages.length > 0 && message.group !== messages[0]?.group)
+    throw new Refusal(
+      Code.ILLEGAL_MESSAGE_GROUP,
+      'all messages of a request must have the same message_group or lite_topic, or none',
+    )
+  messages.push(message)
+  return message.body.length
+}
+
+function isTransactional({ type }: SentMessage): boolean {
+  return type === 'TRANSACTION'
+}

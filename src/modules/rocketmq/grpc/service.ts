@@ -1,0 +1,78 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Connection } from '../../../base/host.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import { GRPC_PROBE_PREFIX } from './codec/grpc-probe.ts'
+import { GRPC_ADDRESS_INFO, GRPC_MARKS_INFO, GRPC_OFF_INFO } from '../../../protocol/model/port-facts.ts'
+import { GRPC_CALL } from '../model/bodies/grpc-calls.ts'
+import type { GrpcPorts } from '../model/bodies/grpc-route.ts'
+import type { GatewayFactory } from '../../contract/gateway.ts'
+import { ProbeMarks, ProbeWatch } from '../../contract/probe-marks.ts'
+import type { ListedPort, Service, ServiceContext } from '../../contract/service.ts'
+import { OwnRoute } from './cluster/own-route.ts'
+import { directGrpcOf, groupPortsOf, listedAddressOf, listedDirectOf } from './group-ports.ts'
+import type { GrpcGateway } from './grpc-gateway.ts'
+import type { ForwardedCall, GrpcSettings } from './grpc-parts.ts'
+
+/** gRPC in one process. Other brokers and `ternmq doctor` get their responses without the code of the gateway. */
+export class GrpcService implements Service {
+  readonly #context: ServiceContext<GrpcSettings>
+  readonly #marks = new ProbeMarks()
+  #own: OwnRoute | undefined
+  /** The newest gateway of the opened broker. */
+  #gateway: GrpcGateway | undefined
+
+  constructor(context: ServiceContext<GrpcSettings>) {
+    this.#context = context
+  }
+
+  async load(): Promise<GatewayFactory> {
+    const { ClusterRoutes, GrpcGateway } = await import('./gateway-code.ts')
+    const { settings } = this.#context
+    return ({ access, broker, budget, cluster, turn }) => {
+      if (!this.#own) throw new MqError('internal', 'a gRPC gateway requires an opened broker')
+      const routes = new ClusterRoutes(broker, cluster, this.#own)
+      this.#gateway = new GrpcGateway(broker, { turn, budget, settings, access, cluster: routes })
+      return this.#gateway
+    }
+  }
+
+  opened(broker: Broker, cluster: Cluster): void {
+    this.#own = new OwnRoute(broker, cluster.calls)
+    this.#gateway = undefined
+    if (!this.#context.port.isServed) return
+    this.#own.ports = () => this.#portsOf(broker, cluster)
+    cluster.calls.serve(GRPC_CALL, (call) => this.#forwarded(call))
+  }
+
+  wrap(connection: Connection): Connection {
+    return new ProbeWatch(connection, GRPC_PROBE_PREFIX, this.#marks)
+  }
+
+  listed({ settings }: Broker): ListedPort {
+    const { port } = this.#context
+    const direct = settings.direct && { ...settings.direct, ip: settings.directIp ?? settings.direct.host }
+    const own = { ...settings.advertised, ip: settings.storeHost.host, direct }
+    return { address: listedAddressOf(own, port), direct: listedDirectOf(own, port) }
+  }
+
+  facts(): Record<string, string> {
+    const { address, offReason = '' } = this.#context.port
+    const state = address === '' ? { [GRPC_OFF_INFO]: offReason } : { [GRPC_ADDRESS_INFO]: address }
+    return { [GRPC_MARKS_INFO]: this.#marks.text, ...state }
+  }
+
+  #portsOf(broker: Broker, cluster: Cluster): GrpcPorts | undefined {
+    if (broker.settings.isRaftMember) return groupPortsOf(cluster.nodes())
+    const { port } = this.#context
+    const [running, at] = [port.advertised, directGrpcOf(broker.settings.direct, port)]
+    return running && { addresses: [running], running, direct: at && { addresses: [at], running: at } }
+  }
+
+  async #forwarded(call: ForwardedCall): Promise<Buffer> {
+    const { port } = this.#context
+    if (!port.gateway) await port.demand()
+    if (port.gateway && this.#gateway) return this.#gateway.handleForwarded(call)
+    throw new MqError('busy', 'the gRPC gateway of this broker does not run. Try again')
+  }
+}

@@ -1,0 +1,72 @@
+import type { MessageProgress } from '../../../../protocol/body/message-progress.ts'
+import type { OffsetChange } from '../../../../protocol/body/offset-moves.ts'
+import { isRetryTopic } from '../../../../protocol/model/names.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { GroupQueue } from '../pop/pop-order.ts'
+import { subscriptionOf } from '../pull/implicit-subscription.ts'
+
+/** The caller searches each of them. */
+const OTHER_TOPICS_MAX = 32
+
+/** Returns what the broker knows about a group and a message. It changes nothing. */
+export async function messageProgress(
+  broker: Broker,
+  queue: GroupQueue,
+  queueOffset: number,
+): Promise<MessageProgress> {
+  const { clients, consumerFilters, groups, offsetChanges, offsets, pops, store } = broker
+  const { group, topic, queueId } = queue
+  const existing = queueOffset < 0 ? undefined : store.queues.existing(topic, queueId)
+  const storedMs = existing && (await store.search.storedMsAt(existing, queueOffset))
+  const state = offsets.find(group, topic)
+  const current = subscriptionOf(broker, group, topic)
+  // the subscriptions of present members replace earlier ones
+  const hasMembers = clients.consumerGroup(group) !== undefined
+  const filter = hasMembers ? current : (clients.lastSubscriptions.get(group, topic) ?? current)
+  const isPassed = (state?.get(queueId) ?? 0) > queueOffset
+  const earlier = isPassed ? state?.filters.earlierAt(queueId, queueOffset) : undefined
+  const used = earlier === 'forgotten' ? undefined : (earlier ?? filter)
+  const stored = earlier || filter || hasMembers ? undefined : consumerFilters.get(group, topic)
+  const changes = offsetChanges
+    .list()
+    .filter((each) => each.group === group && each.topic === topic && each.timestampMs >= (storedMs ?? 0))
+  return {
+    committed: state?.get(queueId),
+    pulled: state?.pulled(queueId),
+    began: state?.began(queueId),
+    heldUntilMs:
+      pops.heldUntilMs(state, queueId, queueOffset) ??
+      pops.order.heldUntilMs(queue, queueOffset, broker.host.clock.nowMs()),
+    resetMs: skippingChange(changes.reverse(), queueId, queueOffset)?.timestampMs,
+    expression: used?.subString ?? stored?.expression,
+    expressionType: used?.expressionType ?? stored?.expressionType,
+    isFilterEarlier: earlier !== undefined,
+    isEnabled: groups.get(group)?.consumeEnable !== false,
+    isReadable: groups.mayRead(group, topic),
+    hasIndex: store.index !== undefined,
+    otherTopics: offsets
+      .topicsOf(group)
+      .filter((name) => name !== topic && !isRetryTopic(name))
+      .slice(-OTHER_TOPICS_MAX),
+  }
+}
+
+/**
+ * The change that has moved a group over a message, unless the group has passed it by itself before
+ * or after.
+ * @param changes oldest first
+ */
+function skippingChange(
+  changes: readonly OffsetChange[],
+  queueId: number,
+  queueOffset: number,
+): OffsetChange | undefined {
+  let skipping: OffsetChange | undefined
+  for (const change of changes) {
+    const move = change.moves.find((each) => each.queueId === queueId)
+    if (!move) continue
+    if (!skipping && (move.before ?? 0) > queueOffset) return undefined
+    skipping = (move.after ?? 0) > queueOffset ? (skipping ?? change) : undefined
+  }
+  return skipping
+}

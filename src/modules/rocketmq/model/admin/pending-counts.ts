@@ -1,0 +1,93 @@
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import type { PendingCounts } from '../../../../protocol/body/pending-counts.ts'
+import { PropertyName } from '../../../../protocol/message/message-properties.ts'
+import type { PropertyScan } from '../../../../protocol/message/property-scan.ts'
+import { isRetryTopic, retryTopicOf, SystemTopic } from '../../../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { DeletionMarks, type MarkScope } from '../../../../broker/tables/metadata/deletion-marks.ts'
+import { levelsOf } from './pending-delays.ts'
+import { PendingRecords } from '../../../../broker/admin/pending-records.ts'
+
+/** Limits of one request for delayed and parked messages, which have no counters. The time is below the tools' timeout. */
+const READS_MAX = 100_000
+const READ_MS_MAX = 1000
+
+/** Counts the messages that the deletion of a topic, of a group, or of a group's retries of a topic would drop. */
+export async function countPending(broker: Broker, scope: MarkScope): Promise<PendingCounts> {
+  const { pops, role, store, timers, transactions } = broker
+  const counts = { delayed: 0, half: 0, ...(await pops.retries.count(scope)) }
+  const search = new Search(broker)
+  for (const { queue, next } of await levelsOf(broker))
+    await search.visit(queue, next, (properties) => {
+      const kind = kindIn(scope, properties)
+      if (kind) counts[kind]++
+    })
+  const { group, topic } = scope
+  // a slave keeps no timers, transactions and popped messages
+  if (group === undefined && topic !== undefined && !role.isSlave) {
+    counts.delayed += timers.counts().of(topic)
+    counts.half = await countOpen(broker, topic)
+    const parked = store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
+    if (parked)
+      await search.visit(parked, broker.views.of(parked).start, (properties, at) => {
+        if (properties.optionalText(PropertyName.REAL_TOPIC) === topic && !transactions.resumed.has(at))
+          counts.half++
+      })
+  }
+  return { ...counts, isPartial: counts.isPartial || search.isPartial || role.isSlave }
+}
+
+/** What a message with a delay level is for a scope; undefined if it belongs to another one. */
+function kindIn({ group, topic }: MarkScope, properties: PropertyScan): 'delayed' | 'retries' | undefined {
+  const destination = properties.optionalText(PropertyName.REAL_TOPIC) ?? ''
+  if (group === undefined && destination === topic) return 'delayed'
+  const isOfTopic = topic === undefined || properties.optionalText(PropertyName.RETRY_TOPIC) === topic
+  const isDropped =
+    group === undefined
+      ? isRetryTopic(destination) && properties.find(PropertyName.TERN_RETRY_DETACHED) < 0
+      : destination === retryTopicOf(group)
+  return isOfTopic && isDropped ? 'retries' : undefined
+}
+
+async function countOpen({ host, store, transactions }: Broker, topic: string): Promise<number> {
+  const slices = new WorkSlices(host.clock, 8192)
+  const deletedEnd = new DeletionMarks(store).ofDestination(topic)
+  const { end } = store.log
+  let count = 0
+  for (const half of transactions.open()) {
+    // a check during the count adds a later copy
+    if (half.topic === topic && half.physicalOffset >= deletedEnd && half.physicalOffset < end) count++
+    if (slices.isDue()) await slices.pause()
+  }
+  return count
+}
+
+class Search {
+  isPartial = false
+  readonly #broker: Broker
+  readonly #records: PendingRecords
+  readonly #endMs: number
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+    this.#records = new PendingRecords(broker, READS_MAX)
+    this.#endMs = broker.host.clock.monoMs() + READ_MS_MAX
+  }
+
+  /** Passes the records of a queue that are not obsolete, with their log offsets. */
+  async visit(
+    queue: ConsumeQueue,
+    from: number,
+    take: (properties: PropertyScan, at: number) => void,
+  ): Promise<void> {
+    const { host, store } = this.#broker
+    const records = this.#records
+    for (let offset = from, end = queue.maxOffset; offset < end; offset++) {
+      this.isPartial = records.isSpent || host.clock.monoMs() > this.#endMs
+      if (this.isPartial) return
+      const entry = await store.search.entry(queue, offset)
+      if (entry && (await records.read(entry.physicalOffset))) take(records.properties, entry.physicalOffset)
+    }
+  }
+}

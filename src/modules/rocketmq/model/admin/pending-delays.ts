@@ -1,0 +1,192 @@
+import type { DelayCount, PendingDelay, PendingList } from '../../../../protocol/body/pending-messages.ts'
+import { PropertyName } from '../../../../protocol/message/message-properties.ts'
+import { SystemTopic } from '../../../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
+import { DUE_PREFIX } from '../../../bridge/model/topics/host-topics.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
+import { TimerKind } from '../../../../broker/send/timer/index/timer-entry.ts'
+import { recallKeyOf, recallKeysFor } from '../../../../broker/send/timer/recall-key.ts'
+import { timerEntryOf } from '../../../../broker/send/timer/timer-message.ts'
+import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
+import { PendingRecords } from '../../../../broker/admin/pending-records.ts'
+
+/** Records that a request reads at most, of levels and of timers each. */
+const LIST_READS_MAX = 10_000
+const COUNT_READS_MAX = 2000
+
+/** The undelivered messages of a level. */
+interface Level {
+  readonly level: number
+  readonly queue: ConsumeQueue
+  next: number
+  /** Of the entry `next`. Infinity if there is none. */
+  dueMs: number
+  physicalOffset: number
+}
+
+/** Lists delayed messages, those due first. It reads a limited number, however many are pending. */
+export async function listDelays(
+  broker: Broker,
+  isShown: (topic: string) => boolean,
+  countMax: number,
+  permit?: ReadPermit,
+): Promise<PendingList<PendingDelay>> {
+  const isWanted = (delay: PendingDelay): boolean => isShown(delay.topic)
+  const levels = await firstOfLevels(broker, isWanted, countMax, permit)
+  const counted = broker.timers.counts().waiting.filter(({ topic }) => isShown(topic))
+  const timerCount = Math.min(
+    countMax,
+    counted.reduce((sum, { count }) => sum + count, 0),
+  )
+  let count = 0
+  const records = new PendingRecords(broker, LIST_READS_MAX, permit)
+  const timers =
+    timerCount > 0
+      ? await firstTimers(broker, records, (each) => isWanted(each) && ++count >= timerCount)
+      : []
+  const ofTimers = timers.filter(isWanted)
+  return {
+    entries: [...levels.entries, ...ofTimers].sort(byDueTime).slice(0, countMax),
+    isPartial: levels.isPartial || (records.isSpent && count < timerCount),
+    isSlave: broker.role.isSlave,
+  }
+}
+
+/** Counts delayed messages by level, and timers by topic. */
+export async function countDelays(
+  broker: Broker,
+  isShown: (topic: string) => boolean,
+): Promise<PendingList<DelayCount>> {
+  const levels = await countLevels(broker)
+  const cancelledIn = (topic: string): number =>
+    topic.startsWith(DUE_PREFIX) ? broker.bridge.delays.sends.cancelledIn(topic).length : 0
+  const counts = broker.timers
+    .counts()
+    .waiting.map(({ count, topic }) => ({ topic, count: count - cancelledIn(topic) }))
+    .filter(({ count, topic }) => count > 0 && isShown(topic))
+  const seen = new Set<string>()
+  const isLast = ({ topic }: PendingDelay): boolean => isShown(topic) && seen.add(topic).size >= counts.length
+  const first =
+    counts.length > 0 ? await firstTimers(broker, new PendingRecords(broker, COUNT_READS_MAX), isLast) : []
+  const dueMsOf = new Map(first.reverse().map(({ topic, dueMs }) => [topic, dueMs]))
+  const timers = counts.map(
+    ({ topic, count }): DelayCount => ({
+      kind: 'timer',
+      topic,
+      level: undefined,
+      pending: count,
+      nextDueMs: dueMsOf.get(topic),
+    }),
+  )
+  return {
+    entries: [...levels.entries, ...timers],
+    isPartial: levels.isPartial,
+    isSlave: broker.role.isSlave,
+  }
+}
+
+/** Reads only records from before the last deletion. Those beyond the limit count as pending. */
+async function countLevels(broker: Broker): Promise<{ entries: DelayCount[]; isPartial: boolean }> {
+  const records = new PendingRecords(broker, LIST_READS_MAX)
+  const deletedEnd = new DeletionMarks(broker.store).highest()
+  const entries: DelayCount[] = []
+  for (const level of await levelsOf(broker)) {
+    let pending = level.queue.maxOffset - level.next
+    let nextDueMs: number | undefined
+    while (Number.isFinite(level.dueMs) && level.physicalOffset < deletedEnd && !records.isSpent) {
+      if (await records.read(level.physicalOffset)) nextDueMs ??= level.dueMs
+      else pending--
+      level.next++
+      await readEntry(broker, level)
+    }
+    if (Number.isFinite(level.dueMs)) nextDueMs ??= level.dueMs
+    if (pending > 0) entries.push({ kind: 'level', topic: undefined, level: level.level, pending, nextDueMs })
+  }
+  return { entries, isPartial: records.isSpent }
+}
+
+async function firstOfLevels(
+  broker: Broker,
+  isWanted: (delay: PendingDelay) => boolean,
+  countMax: number,
+  permit?: ReadPermit,
+): Promise<{ entries: PendingDelay[]; isPartial: boolean }> {
+  const records = new PendingRecords(broker, LIST_READS_MAX, permit)
+  const levels = await levelsOf(broker)
+  const entries: PendingDelay[] = []
+  while (entries.length < countMax) {
+    const [level] = levels.sort(byDueTime)
+    if (!level || !Number.isFinite(level.dueMs)) break
+    if (records.isSpent) return { entries, isPartial: true }
+    const message = await records.read(level.physicalOffset)
+    const delay = message && ({ ...message, kind: 'level', dueMs: level.dueMs } as const)
+    if (delay && isWanted(delay)) entries.push(delay)
+    level.next++
+    await readEntry(broker, level)
+  }
+  return { entries, isPartial: false }
+}
+
+/** The levels that have pending messages. */
+export async function levelsOf(broker: Broker): Promise<Level[]> {
+  const { delays, store } = broker
+  const progress = delays.progress()
+  const levels: Level[] = []
+  for (let level = 1; level <= store.delayLevels.levelMax; level++) {
+    const queue = store.queues.existing(SystemTopic.SCHEDULE, level - 1)
+    const next = Math.max(progress.get(level)?.next ?? 0, queue?.localStart ?? 0)
+    if (queue && next < queue.maxOffset) levels.push({ level, queue, next, dueMs: 0, physicalOffset: 0 })
+  }
+  for (const level of levels) await readEntry(broker, level)
+  return levels
+}
+
+async function readEntry({ store }: Broker, level: Level): Promise<void> {
+  const { queue, next } = level
+  const entry = next < queue.maxOffset ? await store.search.entry(queue, next) : undefined
+  level.dueMs = entry ? store.time.wallMs(entry.tagsCode) : Number.POSITIVE_INFINITY
+  level.physicalOffset = entry?.physicalOffset ?? 0
+}
+
+/**
+ * The next timers without recalled ones, sorted by due time.
+ * @param isLast gets each one whose place in that order is known, and ends the search
+ */
+async function firstTimers(
+  { store, timers }: Broker,
+  records: PendingRecords,
+  isLast: (timer: PendingDelay) => boolean,
+): Promise<PendingDelay[]> {
+  const { record, properties } = records
+  const found: { readonly timer: PendingDelay; readonly outMs: number }[] = []
+  const recalled = new Set<string>()
+  const isPending = ({ timer: { topic, id }, outMs }: (typeof found)[number]): boolean =>
+    !recallKeysFor(topic, id).some((key) => recalled.has(`${outMs} ${key}`) || timers.isDeleted(outMs, key))
+  for await (const entry of timers.upcoming()) {
+    if (records.isSpent) break
+    const message = await records.read(entry.physicalOffset)
+    if (!message) continue
+    const outMs = Number(properties.optionalText(PropertyName.TIMER_OUT_MS))
+    const recalls = properties.optionalText(PropertyName.TIMER_DEL_UNIQKEY)
+    if (recalls !== undefined) {
+      recalled.add(`${outMs} ${recallKeyOf(recalls, message.topic)}`)
+      continue
+    }
+    // for a distant timer, the index has the time at which it is stored again
+    const isDistant = entry.kind === TimerKind.ROLL
+    const { dueMs } =
+      (isDistant && timerEntryOf(record, properties, store.time, Number.POSITIVE_INFINITY)) || entry
+    const each = { timer: { ...message, kind: 'timer', dueMs: Math.round(dueMs) }, outMs } as const
+    found.push(each)
+    if (!isDistant && isPending(each) && isLast(each.timer)) break
+  }
+  return found
+    .filter(isPending)
+    .map(({ timer }) => timer)
+    .sort(byDueTime)
+}
+
+function byDueTime(one: { readonly dueMs: number }, other: { readonly dueMs: number }): number {
+  return one.dueMs === other.dueMs ? 0 : one.dueMs - other.dueMs
+}

@@ -1,0 +1,296 @@
+import { MqError } from '../../../../base/errors.ts'
+import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import type { TopicOffset, TopicStats } from '../../../../protocol/body/topic-stats.ts'
+import { alterAttributes, topicAttributeRules, withoutRepeated } from '../../../../protocol/model/attributes.ts'
+import type { ChangeScope } from '../../../../protocol/model/change-scope.ts'
+import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
+import { isDlqTopic, isRetryTopic, SystemTopic } from '../../../../protocol/model/names.ts'
+import { isValidPermission } from '../../../../protocol/model/permission.ts'
+import { physicalQueueCount, type QueueMapping } from '../../../../protocol/model/queue-mapping.ts'
+import { RESERVE_TIME } from '../../../../protocol/model/reserve-time.ts'
+import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../../../protocol/model/topic-config.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { storedMsAt } from '../../../../broker/topics/offsets/stored-time.ts'
+import { checkRecordTime } from '../../../../broker/retention/record-time-setting.ts'
+import { DELETED_RECORDS } from '../../../../broker/retention/retention-rule.ts'
+import type { SettingsChange, TopicState } from '../../../../broker/retention/topic-retention.ts'
+import { shuttingDown } from '../../../../broker/shutting-down.ts'
+import { nextMapping } from '../../../../broker/topics/static/mapping-rules.ts'
+import { shownSettings, withLocalMark } from '../../../../broker/tables/tier/local-topics.ts'
+import { checkCompactable } from '../../../../broker/admin/compactable.ts'
+import { type Changing, isSameTable } from '../../../../broker/admin/definitions.ts'
+import type { NextTopic } from '../../../../broker/admin/shared-definitions.ts'
+
+/** Few enough for a response in time, also if all their queues must be opened. */
+const ENDS_PER_PAGE = 2000
+
+/** The end of a queue is usually in memory, so a slice can read many. */
+const END_QUEUES_PER_SLICE = 16_384
+
+const UNUSED_QUEUE: TopicOffset = { minOffset: 0, maxOffset: 0, lastUpdateTimestamp: 0 }
+
+export interface TopicChange extends TopicConfig, SettingsChange {}
+
+/** Operations of admins on topics (docs/protocol/requests.md#administration). */
+export class TopicAdmin {
+  readonly #broker: Broker
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  /**
+   * Creates or changes topics. Changes none if one of them is invalid. Skips topics without
+   * changes.
+   * @param wanted its attributes are changes of the current ones, as `+name` and `-name`
+   * @throws MqError invalidParameter
+   */
+  *putting(wanted: readonly TopicChange[], scope?: ChangeScope, stated?: readonly string[]): Steps<Changing> {
+    // another admin may change them after the check
+    const edits = yield* mapInSteps(yield* this.checking(wanted), (each) => ({
+      name: each.topicName,
+      stated,
+      next: (present: TopicState) => this.#nextOf(each, present),
+    }))
+    return yield* this.#broker.definitions.puttingTopics(edits, scope)
+  }
+
+  /**
+   * Checks a list without changing anything.
+   * @returns the last entry of each name
+   * @throws as `putting`
+   */
+  *checking(wanted: readonly TopicChange[]): Steps<TopicChange[]> {
+    const { definitions, topics } = this.#broker
+    const byName = new Map<string, TopicChange>()
+    yield* forEachInSteps(wanted, (each) => {
+      const present = definitions.topic(each.topicName)
+      const { config, configs, named } = this.#nextOf(each, present)
+      const isSame = definitions.hasTopic(config) && isSameTable(configs, present.configs) && !named?.length
+      if (!isSame) topics.checkName(each.topicName)
+      byName.set(each.topicName, each)
+    })
+    return [...byName.values()]
+  }
+
+  /**
+   * Creates or changes a static topic.
+   * @param isForced whether the mapping may contradict the present one
+   * @throws MqError invalidParameter
+   */
+  putStatic(wanted: TopicConfig, mapping: QueueMapping, isForced: boolean): void {
+    const { definitions, mappings, pulls, queries, settings, topics } = this.#broker
+    const { topicName } = wanted
+    if (mapping.topic !== topicName || mapping.bname !== settings.brokerName)
+      throw new MqError(
+        'invalidParameter',
+        `the mapping must be for topic ${topicName} on ${settings.brokerName}, got ${mapping.topic} on ${mapping.bname}`,
+      )
+    if (isRetryTopic(topicName) || isDlqTopic(topicName))
+      throw new MqError('invalidParameter', `topic ${topicName} belongs to a group, and cannot be static`)
+    if (definitions.shared?.view.sharesOf(topicName))
+      throw new MqError(
+        'invalidParameter',
+        `topic ${topicName} is in the catalogue, and cannot become static`,
+      )
+    const before = mappings.get(topicName)
+    const next = nextMapping(before?.mapping, mapping, isForced)
+    const present = definitions.topic(topicName)
+    const { config, configs, named } = this.#nextOf(wanted, present, next)
+    topics.checkName(topicName)
+    if (named?.length || !isSameTable(configs, present.configs))
+      this.#broker.policies.set(topicName, configs, named)
+    // the registration that follows the change of the topic includes the mapping
+    topics.put(config)
+    mappings.put(next)
+    for (const { id, physical } of before?.led ?? []) {
+      if (mappings.get(topicName)?.find(id)?.newest.queueId === physical.queueId) continue
+      mappings.putLeft({ ...physical, id, lateOffset: queries.consumableEnd(physical) })
+      pulls.release(physical)
+    }
+  }
+
+  /**
+   * Deletes a topic and the retry topics of messages popped from it.
+   * @returns undefined if it is done already
+   * @throws MqError invalidParameter
+   */
+  delete(name: string, scope?: ChangeScope): Changing {
+    if (name.trim() === '') throw new MqError('invalidParameter', 'the topic name is empty')
+    return this.#broker.definitions.deleteTopic(name, scope)
+  }
+
+  /**
+   * Deletes the stored messages of a topic for all readers, also in queues that it no longer has.
+   * @returns the number of their offsets
+   * @throws MqError topicNotExist, invalidParameter
+   */
+  *purging(name: string, isPreview: boolean): Steps<number> {
+    const { closingQueues, settings, store, topicRetention, topics, views } = this.#broker
+    const topic = topics.require(name)
+    if (topic.isSystem && name !== settings.msgTraceTopicName)
+      throw new MqError('invalidParameter', `system topic ${name} cannot be emptied`)
+    if (topicRetention.unadoptedOf(name).some((each) => each !== DELETED_RECORDS))
+      throw new MqError(
+        'invalidParameter',
+        `topic ${name} has retention settings from before TernMQ 0.12.0. Set them again, or run ternmq cluster upgrade`,
+      )
+    const existing = store.queues.finderOf(name)
+    const ends = new Map<number, number>()
+    let count = 0
+    for (let queueId = closingQueues.queuesThere(topic) - 1; queueId >= 0; queueId--) {
+      const queue = topic.isDeleted ? undefined : existing(queueId)
+      if (queue) {
+        ends.set(queueId, queue.maxOffset)
+        count += Math.max(queue.maxOffset - views.of(queue, 'topic').start, 0)
+      }
+      yield
+    }
+    if (!isPreview && !topic.isDeleted) topicRetention.deleteRecords(name, ends)
+    return count
+  }
+
+  /**
+   * Deletes the queues of topics that no longer exist, except system topics. Does nothing at a
+   * slave: it can have messages of a topic before the topic itself, and copies deletions anyway.
+   * @returns names of these topics
+   * @throws MqError busy if the broker stops meanwhile
+   */
+  async deleteUnusedQueues(): Promise<string[]> {
+    const { host, role, store, topics } = this.#broker
+    if (role.isSlave) return []
+    const slices = new WorkSlices(host.clock)
+    const unused: string[] = []
+    for (const name of await store.queues.folders.listNames(slices)) {
+      if (slices.isDue()) await slices.pause()
+      // a member of a Raft group that is no longer the leader has opened these files again
+      if (!store.isOpen) throw shuttingDown()
+      if (topics.get(name) || topics.isSystem(name) || !store.queues.folders.hasFolder(name)) continue
+      // the deletion would drop the timers, and nobody has deleted their topic
+      if (this.#broker.timers.counts().of(name) > 0) continue
+      unused.push(name)
+      await this.#broker.deletions.deleteTopicSafely(name, () => !topics.get(name))
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    }
+    return unused
+  }
+
+  /**
+   * Returns the offset range of each queue of a topic.
+   * @throws MqError topicNotExist
+   */
+  async stats(name: string): Promise<TopicStats> {
+    const { host, queries, settings, store, topics } = this.#broker
+    const { config, puts, readQueueNums } = topics.require(name)
+    const slices = new WorkSlices(host.clock)
+    const offsetTable = new Map<MessageQueue, TopicOffset>()
+    const existing = store.queues.finderOf(name)
+    for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
+      if (slices.isDue()) await slices.pause()
+      const queue = { topic: name, brokerName: settings.brokerName, queueId }
+      if (!existing(queueId)) {
+        offsetTable.set(queue, UNUSED_QUEUE)
+        continue
+      }
+      const maxOffset = queries.max(queue)
+      const lastUpdateTimestamp = (await storedMsAt(store, queue, maxOffset - 1)) ?? 0
+      offsetTable.set(queue, { minOffset: queries.min(queue), maxOffset, lastUpdateTimestamp })
+    }
+    return { offsetTable, topicPutTps: puts.tps(host.clock.monoMs()) }
+  }
+
+  /**
+   * Reports the sum of the end offsets of each topic of a page, without system topics.
+   * @param page `seq`: index of its first topic; `emptyMax`: maximum number of reported topics that have
+   *   never had a message
+   * @returns `seq` of the next page; undefined after the last one
+   */
+  async forEachEnd(
+    { seq, emptyMax }: { readonly seq: number; readonly emptyMax: number },
+    report: (topic: string, end: number) => void,
+  ): Promise<number | undefined> {
+    const { host, store, topics } = this.#broker
+    const slices = new WorkSlices(host.clock, END_QUEUES_PER_SLICE)
+    const all = topics.all()
+    const next = seq + ENDS_PER_PAGE
+    let emptyCount = 0
+    for (const { config, name, readQueueNums } of all.slice(seq, next).filter(({ isSystem }) => !isSystem)) {
+      const existing = store.queues.finderOf(name)
+      let end = 0
+      for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
+        if (slices.isDue()) await slices.pause()
+        end += existing(queueId)?.maxOffset ?? 0
+      }
+      if (end > 0 || emptyCount++ < emptyMax) report(name, end)
+    }
+    return next < all.length ? next : undefined
+  }
+
+  /** Returns the names of RocketMQ's system topics, including those of this cluster and broker. */
+  systemTopics(): string[] {
+    const { topics } = this.#broker
+    const own = topics.all().filter(({ isSystem }) => isSystem)
+    return [...new Set([...Object.values(SystemTopic), ...own.map(({ name }) => name)])]
+  }
+
+  /**
+   * Returns the groups that consume a topic: those with connected consumers, and those with offsets
+   * in it.
+   */
+  groupsOf(topic: string): string[] {
+    const { clients, offsets } = this.#broker
+    return [...new Set([...clients.groupsSubscribedTo(topic), ...offsets.groupsOf(topic)])]
+  }
+
+  #nextOf(
+    wanted: TopicChange,
+    present: TopicState,
+    mapping: QueueMapping | undefined = this.#broker.mappings.get(wanted.topicName)?.mapping,
+  ): NextTopic {
+    const config = this.#configOf(wanted, present.config, mapping)
+    const { store, topicRetention } = this.#broker
+    const { configs, named } = topicRetention.settingsAfter(wanted, present)
+    const before = present.configs
+    checkCompactable(this.#broker, wanted.topicName, before, configs)
+    checkRecordTime(store.features, before, configs)
+    const seen = wanted.policy ? shownSettings(store, before) : before
+    return { config, named, configs: withLocalMark(store, configs, { before, seen, named }) }
+  }
+
+  #configOf(
+    { named: _named, policy: _policy, ...wanted }: TopicChange,
+    known: TopicConfig | undefined,
+    mapping: QueueMapping | undefined,
+  ): TopicConfig {
+    const { perm, readQueueNums, topicName, writeQueueNums } = wanted
+    // a static topic needs the queues of its segments, and may have none on a broker
+    const needed = mapping && physicalQueueCount(mapping)
+    const of = mapping ? ` of static topic ${topicName}` : ''
+    checkQueueNums(`readQueueNums${of}`, readQueueNums, needed ?? 1)
+    // without write queues, producers leave the broker while consumers finish
+    checkQueueNums(`writeQueueNums${of}`, writeQueueNums, needed ?? 0)
+    if (!isValidPermission(perm))
+      throw new MqError('invalidParameter', `perm must be from 0 to 7, got ${perm}`)
+    if (
+      wanted.attributes.get('+message.type') === 'MIXED' &&
+      this.#broker.settings.enableMixedMessageType === false
+    )
+      throw new MqError(
+        'invalidParameter',
+        'MIXED message type is not supported: enableMixedMessageType is off',
+      )
+    // a tool can remove the time that it was shown
+    const isShown = known && wanted.attributes.has(`-${RESERVE_TIME}`)
+    const current = (isShown ? this.#broker.topicRetention.withReserveTime(known) : known)?.attributes
+    const changes = this.#broker.definitions.shared
+      ? withoutRepeated(topicAttributeRules, current, wanted.attributes)
+      : wanted.attributes
+    return { ...wanted, attributes: alterAttributes(topicAttributeRules, current, changes) }
+  }
+}
+
+function checkQueueNums(name: string, value: number, min: number): void {
+  if (value >= min && value <= TOPIC_QUEUES_MAX) return
+  throw new MqError('invalidParameter', `${name} must be from ${min} to ${TOPIC_QUEUES_MAX}, got ${value}`)
+}

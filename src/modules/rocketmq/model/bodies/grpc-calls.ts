@@ -1,0 +1,42 @@
+import { MqError } from '../../../../base/errors.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { ForwardedCall } from './forwarded-call.ts'
+import { decodeGrpcRoute, encodeGrpcRoute, type GrpcRoute } from './grpc-route.ts'
+import { type PeerCall, RAW_RESULT } from '../../../../protocol/peer/peer-call.ts'
+
+export interface RouteQuery {
+  readonly topic: string
+  /** Whether the broker creates a missing topic. */
+  readonly creates: boolean
+}
+
+/** Requests one broker's part in the route of a topic. */
+export const GRPC_ROUTE: PeerCall<RouteQuery, GrpcRoute> = {
+  code: RequestCode.TERN_GET_GRPC_ROUTE,
+  encode: ({ creates, topic }) => ({ extFields: { topic, ...(creates && { create: 'true' }) } }),
+  decode: (request) => ({ topic: request.text('topic'), creates: request.boolean('create') }),
+  encodeResult: encodeGrpcRoute,
+  decodeResult: decodeGrpcRoute,
+  unserved: refuse,
+}
+
+/** Passes a client's call to the broker that has its queue. The result is protobuf. */
+export const GRPC_CALL: PeerCall<ForwardedCall, Buffer> = {
+  code: RequestCode.TERN_FORWARD_GRPC_CALL,
+  encode: ({ address, body, method, queueId }) => ({
+    extFields: { method, address, queueId: String(queueId) },
+    body,
+  }),
+  decode: (request) => ({
+    method: request.text('method'),
+    address: request.text('address'),
+    queueId: request.integer('queueId'),
+    body: request.body,
+  }),
+  ...RAW_RESULT,
+  unserved: refuse,
+}
+
+function refuse(): never {
+  throw new MqError('notSupported', 'gRPC is off at this broker')
+}

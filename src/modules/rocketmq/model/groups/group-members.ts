@@ -1,0 +1,106 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { Clock, Logger } from '../../../../base/host.ts'
+import type { Steps } from '../../../../base/steps.ts'
+import type { ConsumerData, HeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
+import type { MessageStore } from '../../../../store/message-store.ts'
+import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
+import type { Client } from '../../../../broker/topics/clients/consumer-group.ts'
+import type { GroupClaims } from '../../../../broker/topics/clients/group-claims.ts'
+import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
+import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
+import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
+import type { LateReaders } from '../../../../broker/topics/offsets/late-readers.ts'
+import type { OffsetQueries } from '../../../../broker/topics/offsets/offset-queries.ts'
+import type { ReadersAhead } from '../../../../broker/topics/offsets/readers-ahead.ts'
+import type { MessageRetry } from '../retry/message-retry.ts'
+
+interface Parts {
+  readonly clock: Clock
+  readonly log: Logger
+  readonly clients: ClientRegistry
+  readonly groups: SubscriptionGroupTable
+  readonly claims: GroupClaims
+  readonly retry: MessageRetry
+  readonly commitGuard: OffsetCommitGuard
+  readonly queries: OffsetQueries
+  readonly readersAhead: ReadersAhead
+  readonly lateReaders: LateReaders
+  readonly offsets: ConsumerOffsets
+  readonly store: MessageStore
+}
+
+/** Members of consumer groups, for all protocols. */
+export class GroupMembers {
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /**
+   * Handles a heartbeat of RocketMQ's protocol.
+   * @returns whether a client that omitted its subscriptions must send them
+   * @throws MqError invalidParameter, busy
+   */
+  *takingHeartbeat(client: Client, data: HeartbeatData): Steps<boolean> {
+    const { clients, clock, log } = this.#parts
+    const refusals: MqError[] = []
+    const needsSubscriptions = yield* clients.takingHeartbeat(client, data, clock.nowMs(), (consumer) =>
+      this.#mayConsume(consumer, refusals),
+    )
+    const [first] = refusals
+    if (first)
+      log.warn(
+        { from: client.address, groups: refusals.length, error: first.message },
+        'skipped groups of a heartbeat that cannot be created or joined; their consumers get no messages',
+      )
+    return needsSubscriptions
+  }
+
+  /**
+   * Commits the offset that a group has reached in a queue.
+   * @param isConsumer whether the client is known to be no tool. A consumer can commit before its first heartbeat
+   * @throws MqError noPermission if `OffsetCommitGuard` rejects the connection;
+   *   groupNotExist, topicNotExist, invalidParameter
+   */
+  commit(connectionId: number, group: string, queue: TopicQueue, offset: number, isConsumer = false): void {
+    const { claims, clients, commitGuard, lateReaders, readersAhead, queries } = this.#parts
+    claims.admit(group)
+    if (!commitGuard.allows(group, queue, connectionId, offset)) {
+      throw new MqError(
+        'noPermission',
+        `cannot commit queue ${queue.queueId} of topic ${queue.topic}: it is or was assigned to another client of group ${group}`,
+      )
+    }
+    const isChecked =
+      (readersAhead.isExpecting || lateReaders.isExpecting) &&
+      (isConsumer || clients.consumerGroup(group)?.member(connectionId))
+    if (isChecked && this.#isAhead(connectionId, group, queue, offset)) return
+    queries.commit(group, queue, offset)
+  }
+
+  /** Whether a member commits messages that this broker has never given to it. */
+  #isAhead(connectionId: number, group: string, { queueId, topic }: TopicQueue, offset: number): boolean {
+    const { groups, lateReaders, offsets, readersAhead, store } = this.#parts
+    const queue = store.queues.existing(topic, queueId)
+    if (!queue || !groups.get(group)) return false
+    if (readersAhead.isExpecting && !readersAhead.mayCommit(connectionId, group, queue, offset)) return true
+    return !lateReaders.mayCommit(connectionId, offsets.of(group, topic), queue, offset)
+  }
+
+  /** Whether a group may consume. Creates the group and its retry topic if that is allowed. */
+  #mayConsume({ groupName, unitMode }: ConsumerData, refusals: MqError[]): boolean {
+    const { groups, claims, retry } = this.#parts
+    if (!groups.get(groupName) && !groups.mayCreate(groupName)) return false
+    try {
+      retry.retryTopic(claims.claim(groupName), unitMode)
+    } catch (error) {
+      // one group must not keep the other groups of the client from consuming
+      if (!(error instanceof MqError)) throw error
+      refusals.push(error)
+      return false
+    }
+    return true
+  }
+}

@@ -1,0 +1,161 @@
+import { MqError } from '../../../../base/errors.ts'
+import { firstIndex } from '../../../../base/first-index.ts'
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import { type CommittedRange, IMPORT_ENTRIES_MAX } from '../../../../protocol/body/import-bodies.ts'
+import { decodeMessages, encodeMessage } from '../../../../protocol/message/message-codec.ts'
+import { recordsIn } from '../../../../protocol/message/record-scan.ts'
+import { isReadable } from '../../../../protocol/model/permission.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { hasAppendTimeAt } from '../../../../broker/retention/topic-policies.ts'
+import { shuttingDown } from '../../../../broker/shutting-down.ts'
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import { liveRecordsOf } from './live-records.ts'
+
+/** The result of one read. */
+interface CommittedPart {
+  /** In the format of the log. */
+  readonly records: Buffer
+  /** The messages from the wanted offset to this one have expired, or are damaged. */
+  readonly first: number
+  /** Offset of the next read. From `first` on, offsets without a record have none that a consumer gets. */
+  readonly next: number
+}
+
+const NONE = Buffer.alloc(0)
+
+/**
+ * What the source of an import has: each record that a RocketMQ consumer, or a Kafka consumer with
+ * `read_committed`, can get. Unlike a pull, a read has retained records too, and tells losses from other gaps.
+ */
+export class CommittedRecords {
+  readonly #broker: Broker
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  /**
+   * Returns the range of each queue of a topic.
+   * @throws MqError topicNotExist, busy
+   */
+  async ranges(topic: string): Promise<CommittedRange[]> {
+    const { host, offsets, topics } = this.#broker
+    const { config, readQueueNums } = topics.require(topic)
+    const slices = new WorkSlices(host.clock)
+    const groups = offsets.metadata?.isEmpty === false ? offsets.groupsOf(topic) : []
+    const ranges: CommittedRange[] = []
+    for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
+      if (slices.isDue()) await slices.pause()
+      const view = await this.#readyView({ topic, queueId })
+      const range = view ? this.#rangeOf(view) : { minOffset: 0, maxOffset: 0 }
+      ranges.push({ ...range, metadata: this.#metadataOf({ topic, queueId }, groups) })
+    }
+    return ranges
+  }
+
+  /**
+   * Reads the next records of a queue, up to its first open transaction.
+   * @throws MqError topicNotExist, noPermission, invalidParameter, busy; the disk's error
+   */
+  async read(place: TopicQueue, offset: number, countMax: number): Promise<CommittedPart> {
+    const { ranges } = this.#broker.views
+    this.#check(place, offset)
+    const view = await this.#readyView(place)
+    for (let from = view ? await view.afterDamage(offset) : offset; ; ) {
+      if (!view || view.queue.isDeleted) return { records: NONE, first: offset, next: offset }
+      from = Math.max(from, view.start)
+      if (from >= view.end) return { records: NONE, first: from, next: from }
+      const count = Math.min(Math.max(countMax, 1), IMPORT_ENTRIES_MAX)
+      const loading = ranges.read(view, { from, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
+      if (!loading) {
+        const part = this.#withAppendTimes(place, this.#partOf(view, from))
+        return { ...part, records: await liveRecordsOf(this.#broker, place.topic, part.records) }
+      }
+      // the read may have skipped damaged records
+      from = ranges.next
+      await loading
+    }
+  }
+
+  /** Takes what the last read has found, up to the first loss after a record. */
+  #partOf(view: QueueView, from: number): CommittedPart {
+    const { ranges } = this.#broker.views
+    const found = ranges.buffer.subarray(0, ranges.bytes)
+    const isIntact = this.#isSealedIntact(view, from, ranges.next)
+    if (!view.isLocal(from) || (isIntact && ranges.next <= view.queue.decidedEnd))
+      return { records: Buffer.from(found), first: from, next: ranges.next }
+    const shown: Buffer[] = []
+    let first = isIntact ? from : undefined
+    let next = ranges.next
+    for (const record of recordsIn(found)) {
+      const { at, bytes, queueOffset } = record
+      if (!isIntact) {
+        if (first !== undefined && queueOffset !== next) break
+        first ??= queueOffset
+        next = queueOffset + 1
+      }
+      if (!view.isSkipped(record)) shown.push(found.subarray(at, at + bytes))
+    }
+    return { records: Buffer.concat(shown), first: first ?? next, next }
+  }
+
+  /** The gaps of segments are from compaction and transactions, unless they are damaged. */
+  #isSealedIntact({ queue: { queueId, sealedEnd, topic } }: QueueView, from: number, end: number): boolean {
+    return end <= sealedEnd && !this.#broker.store.segments.damage.overlaps({ topic, queueId, from, end })
+  }
+
+  /** The target gets only the present timestamp type. So the append times of an earlier type become born times. */
+  #withAppendTimes({ queueId, topic }: TopicQueue, part: CommittedPart): CommittedPart {
+    const policy = this.#broker.policies.of(topic)
+    if (policy.hasAppendTime || part.first >= (policy.timeSwitches.get(queueId)?.at(-1) ?? 0)) return part
+    const records = decodeMessages(part.records).map((message) => {
+      const isAppend = hasAppendTimeAt(policy, queueId, message.queueOffset)
+      return encodeMessage(isAppend ? { ...message, bornTimestamp: message.storeTimestamp } : message)
+    })
+    return { ...part, records: Buffer.concat(records) }
+  }
+
+  #rangeOf(view: QueueView): CommittedRange {
+    const { end, queue, start } = view
+    const topicStart = this.#broker.views.of(queue, 'topic').start
+    return {
+      minOffset: start,
+      maxOffset: firstIndex(start, end, (offset) => view.isLocal(offset) && view.available(offset) === 0),
+      openOffset: end < queue.maxOffset ? end : undefined,
+      topicStart: topicStart > start ? topicStart : undefined,
+    }
+  }
+
+  #metadataOf(queue: TopicQueue, groups: readonly string[]): ReadonlyMap<string, string> | undefined {
+    const texts = groups.flatMap((group) => {
+      const text = this.#broker.offsets.metadata?.committed(group, queue)?.metadata
+      return text ? [[group, text] as const] : []
+    })
+    return texts.length > 0 ? new Map(texts) : undefined
+  }
+
+  /** Waits until the results of its transactions are known. Undefined if it has never had a message. */
+  async #readyView(place: TopicQueue): Promise<QueueView | undefined> {
+    const { store, views } = this.#broker
+    if (!store.isOpen) throw shuttingDown()
+    // with markers and aborted records, each gap in the log is a loss
+    const view = views.at(place, 'all', 'stable')
+    if (!view || view.isReady) return view
+    await view.whenReady()
+    if (store.isOpen && view.isReady) return view
+    throw new MqError('busy', `the transactions of topic ${place.topic} are not known yet`)
+  }
+
+  #check({ queueId, topic }: TopicQueue, offset: number): void {
+    const { settings, topics } = this.#broker
+    const { config, readQueueNums } = topics.require(topic)
+    if (!isReadable(settings.brokerPermission))
+      throw new MqError('noPermission', 'brokerPermission of the broker forbids reading')
+    topics.checkUnlocked(topic)
+    if (!isReadable(config.perm)) throw new MqError('noPermission', `topic ${topic} is not readable`)
+    if (queueId < 0 || queueId >= readQueueNums)
+      throw new MqError('invalidParameter', `topic ${topic} has no queue ${queueId}`)
+    if (offset < 0) throw new MqError('invalidParameter', `the offset must be 0 or more, got ${offset}`)
+  }
+}

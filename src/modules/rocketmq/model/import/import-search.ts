@@ -1,0 +1,182 @@
+import { firstIndexAsync } from '../../../../base/first-index.ts'
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import type {
+  ImportedOffset,
+  OffsetOutcome,
+  ProgressQuery,
+  QueueProgress,
+} from '../../../../protocol/body/import-bodies.ts'
+import {
+  IMPORTED,
+  IMPORTED_DELAY,
+  type ImportMark,
+  NO_OWN,
+  parseImportMark,
+} from '../../../../protocol/message/import-mark.ts'
+import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
+import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { groupOfTopic, isRetryTopic } from '../../../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
+
+/** After this time a request ends with what it has, well within the timeout of the command. */
+const REQUEST_MS_MAX = 1000
+
+/** Number of own messages behind which the next imported one is searched. */
+const LOOK_AHEAD = 100
+
+/** What the properties of a message say about its origin. */
+interface Origin {
+  readonly mark: ImportMark | undefined
+  readonly isImportedDelay: boolean
+}
+
+/** Reads the marks of imported messages, for one request. */
+export class ImportSearch {
+  readonly #broker: Broker
+  readonly #slices: WorkSlices
+  readonly #endMs: number
+  readonly #record = new RecordScan()
+  readonly #properties = new PropertyScan()
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+    this.#slices = new WorkSlices(broker.host.clock)
+    this.#endMs = broker.host.clock.monoMs() + REQUEST_MS_MAX
+  }
+
+  /** Handles entries until the time of the request is over, and at least one. */
+  async first<Entry, Result>(
+    entries: readonly Entry[],
+    handle: (entry: Entry) => Promise<Result>,
+  ): Promise<Result[]> {
+    const results: Result[] = []
+    for (const entry of entries) {
+      results.push(await handle(entry))
+      if (this.#isOver) break
+      await this.#pause()
+    }
+    return results
+  }
+
+  /** Searches a queue backwards for its last imported message. */
+  async progress(query: ProgressQuery): Promise<QueueProgress> {
+    const found = await this.#lastImported(query)
+    const deletedEnd = this.#deletedEnd(query.topic)
+    if (deletedEnd === 0) return found
+    // a deletion drops all timers, whenever they are due
+    return { ...found, deletedEnd, deletedMs: Number.MAX_SAFE_INTEGER }
+  }
+
+  #deletedEnd(topic: string): number {
+    const marks = new DeletionMarks(this.#broker.store)
+    return Math.max(marks.ofTopic(topic), isRetryTopic(topic) ? marks.ofGroup(groupOfTopic(topic) ?? '') : 0)
+  }
+
+  async #lastImported({ before, queueId, topic }: ProgressQuery): Promise<QueueProgress> {
+    const queue = this.#broker.views.at({ topic, queueId })?.queue
+    if (!queue) return { minOffset: 0, end: 0, mark: undefined, hasOthers: false }
+    let end = Math.min(before ?? queue.maxOffset, queue.maxOffset)
+    let hasOthers = false
+    const view = this.#broker.views.of(queue)
+    while (end > view.start) {
+      const { mark, isImportedDelay } = await this.#originAt(queue, end - 1)
+      if (mark) return { minOffset: view.start, end, mark, hasOthers }
+      hasOthers ||= !isImportedDelay
+      end--
+      if (this.#isOver) break
+    }
+    return { minOffset: view.start, end: Math.max(end, view.start), mark: undefined, hasOthers }
+  }
+
+  /**
+   * Moves a group to the first message that it has not consumed at the source. It is never moved back, and never
+   * past a message that the source does not have.
+   * @throws MqError groupNotExist, topicNotExist, invalidParameter
+   */
+  async moveGroup(entry: ImportedOffset): Promise<OffsetOutcome> {
+    const { clients, offsets, queries, views } = this.#broker
+    const { group, queueId, topic } = entry
+    const queue = views.at(entry)?.queue
+    const offset = queue ? await this.#translated(queue, entry) : 0
+    const isBlocked =
+      queue !== undefined && offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
+    const now = offsets.find(group, topic)?.get(queueId) ?? -1
+    // a group that has read the own messages still gets the imported ones behind them
+    if (now > offset) return isBlocked && now < entry.end ? 'blocked' : 'ahead'
+    const isConsuming = clients.consumerGroup(group)?.isEmpty === false
+    if (now < offset) {
+      if (isConsuming) return 'consuming'
+      queries.commit(group, entry, offset)
+    }
+    if (isBlocked) return 'blocked'
+    const { metadata } = entry
+    if (metadata !== undefined && !isConsuming) offsets.metadata?.commit(group, entry, { offset, metadata })
+    return now < offset ? 'moved' : 'same'
+  }
+
+  /**
+   * Hides the imported messages that the source hides from Kafka clients. If that would delete them here for all
+   * protocols, the unread ones of each group stay.
+   */
+  async moveStart(entry: ImportedOffset): Promise<OffsetOutcome> {
+    const { offsets, policies, retained, views } = this.#broker
+    const queue = views.at(entry)?.queue
+    if (!queue) return 'same'
+    const offset = await this.#translated(queue, entry)
+    const isBlocked = offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
+    const { queueId, topic } = entry
+    let start = offset
+    for (const group of policies.of(topic).isAdopted ? offsets.groupsOf(topic) : [])
+      start = Math.min(start, offsets.find(group, topic)?.get(queueId) ?? start)
+    if (!queue.isDeleted) retained.starts.raise(topic, new Map([[queueId, start]]))
+    return isBlocked || retained.starts.of(queue) < offset ? 'blocked' : 'same'
+  }
+
+  async #translated(queue: ConsumeQueue, { end, firstOwn, sourceOffset }: ImportedOffset): Promise<number> {
+    const importedEnd = Math.min(firstOwn === NO_OWN ? end : firstOwn, queue.maxOffset)
+    const isUnread = async (offset: number): Promise<boolean> => {
+      const { mark } = await this.#originAt(queue, offset)
+      return mark === undefined || mark.queueOffset >= sourceOffset
+    }
+    const view = this.#broker.views.of(queue)
+    // most groups are at the end
+    if (importedEnd > view.start && !(await isUnread(importedEnd - 1))) return importedEnd
+    return firstIndexAsync(view.start, importedEnd, isUnread)
+  }
+
+  /** Whether the group has consumed messages at the source that are behind the first own one here. */
+  async #hasPassed(queue: ConsumeQueue, { end, firstOwn, sourceOffset }: ImportedOffset): Promise<boolean> {
+    for (let offset = firstOwn; offset < Math.min(end, firstOwn + LOOK_AHEAD); offset++) {
+      const { mark } = await this.#originAt(queue, offset)
+      if (mark) return mark.queueOffset < sourceOffset
+    }
+    return true
+  }
+
+  async #originAt(queue: ConsumeQueue, queueOffset: number): Promise<Origin> {
+    await this.#pause()
+    const origin = this.#originOf(await this.#broker.views.of(queue).recordAt(queueOffset))
+    return origin ?? { mark: undefined, isImportedDelay: false }
+  }
+
+  /** Reads a record into the scans. Undefined if there is none. */
+  #originOf(bytes: Buffer | undefined): Origin | undefined {
+    const [record, properties] = [this.#record, this.#properties]
+    if (!bytes || record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
+    properties.read(bytes, record.propertiesAt, record.propertiesEnd)
+    return {
+      mark: parseImportMark(properties.optionalText(IMPORTED), record),
+      isImportedDelay: properties.find(IMPORTED_DELAY) >= 0,
+    }
+  }
+
+  get #isOver(): boolean {
+    return this.#broker.host.clock.monoMs() >= this.#endMs
+  }
+
+  async #pause(): Promise<void> {
+    if (this.#slices.isDue()) await this.#slices.pause()
+  }
+}

@@ -1,0 +1,36 @@
+import { MqError } from '../../../../../base/errors.ts'
+import { type LiteRules, liteRulesOf } from '../../../../../protocol/model/lite-attributes.ts'
+import type { LightIndex } from '../index/light-index.ts'
+import type { LiteParts } from '../index/lite-parts.ts'
+import type { Flights } from './flights.ts'
+import type { LightReader } from './light-reader.ts'
+import type { Polls } from './polls.ts'
+import type { Subscribers } from './subscribers.ts'
+
+/** What the requests for light queues share. */
+export interface ConsumeParts extends LiteParts {
+  readonly index: LightIndex
+  readonly reader: LightReader
+  readonly polls: Polls
+  readonly flights: Flights
+  readonly subscribers: Subscribers
+}
+
+/**
+ * Returns the rules of a group that consumes lite topics.
+ * @param topic their parent. Default: any
+ * @throws MqError groupNotExist, invalidParameter
+ */
+export function boundRulesOf(
+  { groups }: LiteParts,
+  group: string,
+  topic?: string,
+): LiteRules & { readonly parent: string } {
+  const config = groups.get(group)
+  const { parent, ...rules } = liteRulesOf(config)
+  if (parent !== undefined && parent === (topic ?? parent)) return { parent, ...rules }
+  throw new MqError(
+    config ? 'invalidParameter' : 'groupNotExist',
+    `group ${group} does not consume the lite topics of ${topic ?? 'any topic'}. Run: ternmq group create '${group}' --attributes +lite.bind.topic=${topic ?? 'TOPIC'}`,
+  )
+}

@@ -1,0 +1,130 @@
+import { MqError } from '../../../../../base/errors.ts'
+import { WorkSlices } from '../../../../../base/work-slices.ts'
+import { lightNameOf, parseLightName } from '../../../../../protocol/model/lite-names.ts'
+import { type PopRequest, PopResult } from '../../pop/pop-request.ts'
+import type { PopWaiter } from '../../pop/pop-requests.ts'
+import { boundRulesOf, type ConsumeParts } from './consume-parts.ts'
+import { RESPONSE } from './light-reader.ts'
+import { ALL_CLIENTS, type Subscriber, subscriberKeyOf } from './subscribers.ts'
+
+export type LightPop = Pick<PopRequest, 'group' | 'topic' | 'countMax' | 'invisibleMs'> &
+  Partial<Pick<PopRequest, 'expression' | 'expressionType' | 'isTagExact'>>
+
+/** The light queues of a pop. */
+interface Choice {
+  /** See `Poll.key`. */
+  readonly key: string
+  topics(): Iterable<string>
+  served?(topic: string): void
+}
+
+/** One attempt looks at so many lite topics. */
+const LOOKS_MAX = 4096
+
+/** Pops from light queues. They are ordered, whatever the request says. Errors are those of `PopRequests.pop`. */
+export class LightPops {
+  readonly #parts: ConsumeParts
+
+  constructor(parts: ConsumeParts) {
+    this.#parts = parts
+  }
+
+  /** Pops from the light queue that the request names. */
+  fromQueue(request: LightPop, waitMs: number, waiter: PopWaiter): void {
+    this.#poll(request, waitMs, waiter, { key: request.topic, topics: () => [request.topic] })
+  }
+
+  /** Pops from the lite topics of a client. The request names their parent. */
+  forClient(clientId: string, request: LightPop, waitMs: number, waiter: PopWaiter): void {
+    const { index, reader, subscribers } = this.#parts
+    const { group, topic } = request
+    const { isWildcard } = boundRulesOf(this.#parts, group, topic)
+    const client = { group, clientId: isWildcard ? ALL_CLIENTS : clientId }
+    index.familyOf(topic)
+    reader.admit(request, waiter.permit)
+    subscribers.set({ group, clientId: ALL_CLIENTS }, topic, isWildcard)
+    this.#poll(request, waitMs, waiter, {
+      key: subscriberKeyOf(client),
+      topics: () => this.#readyTopics(subscribers.find(client), topic),
+      served: (name) => subscribers.served(client, name),
+    })
+  }
+
+  *#readyTopics(subscriber: Subscriber | undefined, parent: string): Generator<string> {
+    const { clock, polls } = this.#parts
+    if (!subscriber) return
+    subscriber.seenMs = clock.monoMs()
+    const hasUnseen = subscriber.clientId === ALL_CLIENTS && this.#addUnseen(subscriber, parent)
+    let left = Math.min(subscriber.ready.size, LOOKS_MAX)
+    if (hasUnseen || left === LOOKS_MAX) polls.wake(subscriberKeyOf(subscriber))
+    for (const topic of subscriber.ready) {
+      if (left-- === 0) return
+      subscriber.ready.delete(topic)
+      // the group may have had another parent
+      if (parseLightName(topic)?.parent === parent) yield topic
+    }
+  }
+
+  /** Finds some of the backlog of a wildcard group. @returns whether there may be more */
+  #addUnseen(subscriber: Subscriber, parent: string): boolean {
+    const family = this.#parts.index.familyOf(parent)
+    subscriber.unseen ??= family.queues.values()
+    for (let looks = 0, found = 0; looks < LOOKS_MAX && found < RESPONSE.countMax; looks++) {
+      const { done, value: queue } = subscriber.unseen.next()
+      if (done) return false
+      if (family.nextOf(subscriber.group, queue) === queue.end) continue
+      subscriber.ready.add(lightNameOf(parent, queue.name))
+      found++
+    }
+    return true
+  }
+
+  #poll(request: LightPop, waitMs: number, waiter: PopWaiter, choice: Choice): void {
+    const { clock, polls } = this.#parts
+    const { countMax, expression } = request
+    if (countMax < 1 || countMax > RESPONSE.countMax)
+      throw new MqError(
+        'invalidParameter',
+        `a pop must ask for 1 to ${RESPONSE.countMax} messages, got ${countMax}`,
+      )
+    polls.add({
+      ...{ peer: waiter.peer, key: choice.key, waitMs, expression },
+      attempt: () => this.#attempt(request, waiter, choice),
+      missed: (isFull) => waiter.missed(new PopResult(clock.nowMs()), isFull),
+      failed: (error) => waiter.failed(error),
+    })
+  }
+
+  async #attempt(request: LightPop, waiter: PopWaiter, choice: Choice): Promise<boolean> {
+    const { clock, filters, flights, index, reader } = this.#parts
+    const { expression, expressionType = '', group, invisibleMs, isTagExact } = request
+    const { permit } = waiter
+    reader.admit(request, permit)
+    const filter = filters.ofRequest(expressionType, expression, isTagExact)
+    const result = new PopResult(clock.nowMs())
+    const slices = new WorkSlices(clock)
+    try {
+      for (const topic of choice.topics()) {
+        const { bytes, count } = result
+        const read = {
+          group,
+          filter,
+          permit,
+          countMax: request.countMax - count,
+          bytesMax: RESPONSE.bytesMax - bytes,
+        }
+        await flights.take(index.placeOf(topic), read, invisibleMs, result)
+        if (result.count > count) choice.served?.(topic)
+        if (result.count >= request.countMax || result.bytes >= RESPONSE.bytesMax) break
+        if (slices.isDue()) await slices.pause()
+      }
+    } catch (error) {
+      // the lite topic is ready again, so a later pop reports the error
+      if (result.count === 0) throw error
+    }
+    if (result.count === 0) return false
+    waiter.took?.(result.bytes)
+    waiter.popped(result)
+    return true
+  }
+}

@@ -1,0 +1,141 @@
+import { MqError } from '../../../../../base/errors.ts'
+import type { TopicQueue } from '../../../../../protocol/model/topic-queue.ts'
+import type { TimeBoundary } from '../../../../../store/read/async-lookup.ts'
+import type { MessageFilter, ReadStatus } from '../../../../../store/read/read-request.ts'
+import { noOffset } from '../../../../../broker/topics/offsets/offset-queries.ts'
+import type { PullRequest } from '../../pull/message-puller.ts'
+import type { PullWaiter } from '../../pull/pulls.ts'
+import type { Place } from '../index/light-index.ts'
+import type { ConsumeParts } from './consume-parts.ts'
+import { offsetsFrom, RESPONSE } from './light-reader.ts'
+
+export interface LightPulled {
+  readonly status: ReadStatus
+  readonly next: number
+  readonly queue: { readonly first: number; readonly end: number }
+  readonly records?: readonly Buffer[]
+}
+
+export interface LightPullWaiter extends Omit<PullWaiter, 'pulled'> {
+  pulled(result: LightPulled): void
+}
+
+/** Pulls from light queues, and the methods of `OffsetQueries` for them. All throw as `LightIndex.placeOf`. */
+export class LightPulls {
+  readonly #parts: ConsumeParts
+
+  constructor(parts: ConsumeParts) {
+    this.#parts = parts
+  }
+
+  pull(request: PullRequest, waitMs: number, waiter: LightPullWaiter): void {
+    const { commitOffset, group, queueOffset, subscription, topic } = request
+    const { queue } = this.#placeOf(request)
+    if (!Number.isSafeInteger(queueOffset))
+      throw new MqError('invalidParameter', `queueOffset must be an integer, got ${queueOffset}`)
+    if (commitOffset >= 0 && commitOffset <= queue.end) this.commit(group, request, commitOffset)
+    this.#parts.polls.add({
+      ...{ peer: waiter.peer, key: topic, waitMs, expression: subscription },
+      attempt: async () => {
+        const result = await this.#read(request, waiter)
+        if (result) waiter.pulled(result)
+        return result !== undefined
+      },
+      missed: () => waiter.pulled({ status: 'OFFSET_OVERFLOW_ONE', next: queueOffset, queue }),
+      failed: (error) => waiter.failed(error),
+    })
+  }
+
+  min(named: TopicQueue): number {
+    return this.#placeOf(named).queue.first
+  }
+
+  max(named: TopicQueue): number {
+    return this.#placeOf(named).queue.end
+  }
+
+  async byTime(named: TopicQueue, timeMs: number, boundary: TimeBoundary): Promise<number> {
+    const { reader } = this.#parts
+    const { queue } = this.#placeOf(named)
+    return boundary === 'LOWER'
+      ? reader.offsetAt(queue, timeMs)
+      : Math.max((await reader.offsetAt(queue, timeMs + 1)) - 1, 0)
+  }
+
+  earliestStoredMs(named: TopicQueue): Promise<number> {
+    const { queue } = this.#placeOf(named)
+    return this.#parts.reader.storedMsAt(queue, queue.first)
+  }
+
+  /** @throws MqError notFound */
+  consumerOffset(group: string, named: TopicQueue, isZeroAllowed: boolean): number {
+    const { family, queue } = this.#placeOf(named)
+    const offset = family.offsetOf(group, queue.name)
+    if (offset === undefined && (!isZeroAllowed || queue.first > 0)) throw noOffset(group, named)
+    return offset ?? 0
+  }
+
+  /** @throws MqError invalidParameter, notWritable, and as `LightReader.admit` */
+  commit(group: string, named: TopicQueue, offset: number): void {
+    const { flights, index, reader } = this.#parts
+    const place = this.#placeOf(named)
+    const { family, queue, topic } = place
+    reader.admit({ group, topic })
+    if (!Number.isSafeInteger(offset) || offset < 0 || offset > queue.end)
+      throw new MqError(
+        'invalidParameter',
+        `the offset must be from 0 to ${queue.end} in ${topic}, got ${offset}`,
+      )
+    if (!family.offsets.has(group)) {
+      index.families.measure()
+      index.families.checkRoom()
+    }
+    if (offset !== (family.offsetOf(group, queue.name) ?? 0)) flights.reset(group, place, offset)
+    else family.commit(group, queue.name, offset)
+  }
+
+  /** @returns undefined if the pull can wait */
+  async #read(request: PullRequest, { permit }: LightPullWaiter): Promise<LightPulled | undefined> {
+    const { reader } = this.#parts
+    const { group, queueOffset } = request
+    reader.admit(request, permit)
+    const place = this.#placeOf(request)
+    const { isBehind, queue } = place
+    if (queueOffset < queue.first) return { status: 'OFFSET_TOO_SMALL', next: queue.first, queue }
+    // the queue has expired and begun again, or has lost its end
+    if (queueOffset > queue.end && !isBehind)
+      return { status: 'OFFSET_OVERFLOW_BADLY', next: place.family.nextOf(group, queue), queue }
+    if (queueOffset >= queue.end) return undefined
+    const { next, records } = await reader.read(place, offsetsFrom(queueOffset, queue), {
+      ...{ group, permit, filter: this.#filterOf(request) },
+      countMax: Math.min(request.countMax, RESPONSE.countMax),
+      bytesMax: Math.min(request.bytesMax, RESPONSE.bytesMax),
+    })
+    return {
+      status: records.size > 0 ? 'FOUND' : 'NO_MATCHED_MESSAGE',
+      next,
+      queue,
+      records: [...records.values()],
+    }
+  }
+
+  #filterOf({
+    expressionType,
+    group,
+    hasSubscription,
+    subscription,
+    topic,
+  }: PullRequest): MessageFilter | undefined {
+    const { clients, filters } = this.#parts
+    if (hasSubscription) return filters.ofRequest(expressionType, subscription)
+    const declared = clients.consumerGroup(group)?.subscription(topic)
+    if (declared) return filters.ofRequest(declared.expressionType, declared.subString)
+    throw new MqError('subscriptionNotExist', `group ${group} does not subscribe to ${topic}`)
+  }
+
+  #placeOf({ queueId, topic }: TopicQueue): Place {
+    if (queueId !== 0)
+      throw new MqError('invalidParameter', `a lite topic or LMQ has only queue 0, got ${queueId}`)
+    return this.#parts.index.placeOf(topic)
+  }
+}

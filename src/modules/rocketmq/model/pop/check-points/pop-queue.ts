@@ -1,0 +1,177 @@
+import type { PopRange } from '../../../../../protocol/body/consumer-offsets-body.ts'
+import type { GroupTopicState } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
+import { PopCheckPoint, type PopPlace } from './check-point.ts'
+
+/** Messages that a pop found in a queue. */
+export interface Taken {
+  /** Queue offset at which the read began. */
+  readonly startOffset: number
+  /** Queue offset after the last entry that was read. */
+  readonly nextOffset: number
+  readonly queueOffsets: readonly number[]
+  readonly popTimeMs: number
+  readonly invisibleMs: number
+}
+
+interface Unrecorded {
+  readonly point: PopCheckPoint
+  readonly startOffset: number
+}
+
+/**
+ * State of one group's pops from one queue: the next offset, and the check points of its messages.
+ *
+ * The group's offset is committed up to the first check point that the revive log has not stored
+ * yet. After a crash, messages below that offset are restored from the revive log, and the others
+ * are popped again.
+ */
+export class PopQueue implements PopPlace {
+  readonly offsets: GroupTopicState
+  readonly queueId: number
+  readonly holders = new Map<number, PopCheckPoint>()
+  /** Like `PopCheckPoint.connectionId`, for the last ordered pop. */
+  orderedConnectionId = -1
+  #next: number | undefined
+  /**
+   * The offset last committed by this queue. Another value means that a client or an admin has
+   * changed the offset.
+   */
+  #committed: number | undefined
+  /** Check points that the revive log has not stored yet, oldest first. */
+  #unrecorded: Unrecorded[] = []
+  #unloggedFrom = Number.POSITIVE_INFINITY
+  /** Where someone else has moved the offset, past all popped messages. Unlogged ones do not take it back. */
+  #skippedEnd = 0
+  /** See `GroupTopicState.popRanges`. */
+  #range: PopRange | undefined
+  /** Next start of the range, and the end of the revive log when the group was at that offset. */
+  #nextFrom: { readonly offset: number; readonly reviveEnd: number } | undefined
+  /** End of the revive log when the group was first seen to hold nothing, after its last pop. */
+  #emptyAt: number | undefined
+
+  constructor(offsets: GroupTopicState, queueId: number) {
+    this.offsets = offsets
+    this.queueId = queueId
+    this.#range = offsets.popRanges?.get(queueId)
+  }
+
+  get group(): string {
+    return this.offsets.group
+  }
+
+  get topic(): string {
+    return this.offsets.topic
+  }
+
+  /**
+   * Offset at which the next pop starts. Undefined if the group has no offset. Follows offsets that
+   * others commit.
+   */
+  get position(): number | undefined {
+    const committed = this.offsets.get(this.queueId)
+    if (committed !== this.#committed && this.#unrecorded.length === 0) {
+      if (committed !== undefined && committed >= (this.#next ?? 0)) this.#skippedEnd = committed
+      this.#next = committed
+      this.#committed = committed
+    }
+    return this.#next
+  }
+
+  /**
+   * Sets where the next pop starts, if the messages in between do not exist or do not match the
+   * filter.
+   */
+  moveTo(offset: number): void {
+    this.#next = offset
+    this.#commit()
+  }
+
+  /** Restarts the group at an offset. Messages in between are not treated as lost. */
+  restartAt(offset: number): void {
+    this.#setRange(undefined)
+    this.moveTo(offset)
+  }
+
+  /** Makes messages invisible. `recorded`, `unlogged` or `refused` must follow. */
+  take(taken: Taken): PopCheckPoint {
+    const point = new PopCheckPoint(this, taken)
+    for (const offset of taken.queueOffsets) this.holders.set(offset, point)
+    this.#unrecorded.push({ point, startOffset: taken.startOffset })
+    this.#next = taken.nextOffset
+    this.#emptyAt = undefined
+    const { startOffset } = taken
+    if (!this.#range || startOffset < this.#range.from)
+      this.#setRange({ from: startOffset, end: startOffset })
+    return point
+  }
+
+  /**
+   * Moves the start of the range to the offset that the group had at an earlier end of the revive
+   * log, once no record before that end is needed.
+   * @param neededFrom offset of the oldest needed record of the revive log
+   */
+  trimmed(neededFrom: number, reviveEnd: number, durableEnd = reviveEnd): void {
+    const [range, next] = [this.#range, this.#nextFrom]
+    if (!range) return
+    if (this.holders.size === 0 && this.#unrecorded.length === 0) this.#emptyAt ??= reviveEnd
+    if (this.#emptyAt !== undefined && this.#emptyAt <= durableEnd) {
+      this.#setRange(undefined)
+      return
+    }
+    if (next && next.reviveEnd > neededFrom) return
+    if (next && next.offset !== range.from) {
+      range.from = next.offset
+      this.offsets.setPopRange(this.queueId, range)
+    }
+    this.#nextFrom = { offset: this.offsets.get(this.queueId) ?? 0, reviveEnd }
+  }
+
+  recorded(point: PopCheckPoint): void {
+    this.#unrecorded = this.#unrecorded.filter((each) => each.point !== point)
+    if (this.#range) this.#range.end = Math.max(this.#range.end, (point.queueOffsets.at(-1) ?? -1) + 1)
+    this.#commit()
+  }
+
+  unlogged(point: PopCheckPoint): void {
+    this.#unrecorded = this.#unrecorded.filter((each) => each.point !== point)
+    this.#unloggedFrom = Math.min(this.#unloggedFrom, point.startOffset)
+    this.#skippedEnd = Math.min(this.#skippedEnd, point.startOffset)
+  }
+
+  commitUpTo(offset: number): void {
+    this.#unloggedFrom = offset
+    const { position } = this
+    if (position !== undefined) this.moveTo(position)
+  }
+
+  refused(point: PopCheckPoint): PopCheckPoint[] {
+    const index = this.#unrecorded.findIndex((each) => each.point === point)
+    if (index < 0) return []
+    const gone = this.#unrecorded.splice(index)
+    for (const each of gone) this.release(each.point)
+    this.#next = point.startOffset
+    return gone.map((each) => each.point)
+  }
+
+  /** Releases the messages of a check point. */
+  release(point: PopCheckPoint): void {
+    for (const offset of point.queueOffsets) {
+      if (this.holders.get(offset) === point) this.holders.delete(offset)
+      point.record(offset)
+    }
+  }
+
+  #setRange(range: PopRange | undefined): void {
+    if (range === this.#range) return
+    this.#range = range
+    this.#nextFrom = undefined
+    this.offsets.setPopRange(this.queueId, range)
+  }
+
+  #commit(): void {
+    const offset = this.#unrecorded[0]?.startOffset ?? this.#next
+    if (offset === undefined) return
+    this.#committed = Math.min(offset, Math.max(this.#unloggedFrom, this.#skippedEnd))
+    this.offsets.commit(this.queueId, this.#committed)
+  }
+}

@@ -1,0 +1,200 @@
+import { MqError } from '../../../../../base/errors.ts'
+import { encodePopAck, encodePopCheckPoint, PopTag } from '../../../../../protocol/body/pop-check-point.ts'
+import { javaHashCode } from '../../../../../protocol/bytes/java-hash.ts'
+import { PropertyName } from '../../../../../protocol/message/message-properties.ts'
+import { PropertyScan } from '../../../../../protocol/message/property-scan.ts'
+import { ownOffsetOf, RecordScan } from '../../../../../protocol/message/record-scan.ts'
+import { reviveTopicOf } from '../../../../../protocol/model/names.ts'
+import { MessageDraft } from '../../../../../store/append/message-draft.ts'
+import type { AppendOutcome } from '../../../../../store/append/pending-appends.ts'
+import type { ConsumeQueue } from '../../../../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../../../../store/message-store.ts'
+import type { PopCheckPoint } from './check-point.ts'
+
+/** Called with whether the record is stored, and its offset in the revive log. */
+export type Recorded = (isStored: boolean, reviveOffset: number) => void
+
+/** A record of the revive log. */
+export interface ReviveRecord {
+  readonly tag: string
+  readonly body: Buffer
+  readonly reviveOffset: number
+  /** Offset in the commit log. */
+  readonly physicalOffset: number
+  /** Whether the record has passed a timer, which means that a RocketMQ broker has written it. */
+  readonly isFromTimer: boolean
+}
+
+interface Settling {
+  readonly queueOffset: number
+  readonly done: Recorded
+}
+
+/**
+ * Records which client holds which popped message, in the topic and format of RocketMQ's check
+ * points and acknowledgements. RocketMQ delays these records by its timer and reads them when they
+ * are due. TernMQ writes them to the topic at once, and reads them only after a start.
+ */
+export class ReviveLog {
+  readonly topic: string
+  readonly #store: MessageStore
+  readonly #storeHost: Buffer
+  readonly #brokerName: string
+  readonly #addWork: (callback: () => void) => void
+  readonly #draft = new MessageDraft()
+  /** Messages settled in this turn. */
+  #settling = new Map<PopCheckPoint, Settling[]>()
+  /** Check points of `putLost` that are not written yet. */
+  readonly #owed = new Map<PopCheckPoint, Recorded>()
+
+  /** @param parts.addWork see `Turn.addWork` */
+  constructor(parts: {
+    store: MessageStore
+    storeHost: Buffer
+    brokerName: string
+    brokerClusterName: string
+    addWork: (callback: () => void) => void
+  }) {
+    this.topic = reviveTopicOf(parts.brokerClusterName)
+    this.#store = parts.store
+    this.#storeHost = parts.storeHost
+    this.#brokerName = parts.brokerName
+    this.#addWork = parts.addWork
+  }
+
+  /** The queue of the log. Undefined before the first pop. */
+  get existing(): ConsumeQueue | undefined {
+    return this.#store.queues.existing(this.topic, 0)
+  }
+
+  /**
+   * Records the open messages of a check point.
+   * @param isUrgent whether it may use the last space of a full disk, as acks do
+   * @throws MqError notWritable, busy
+   */
+  putPoint(point: PopCheckPoint, done: Recorded, isUrgent = false): void {
+    if (this.#owed.size > 0) this.#putOwed()
+    this.#putPoint(point, done, isUrgent)
+  }
+
+  /** Like `putPoint`, but repeats a failed write before any later check point, which would hide this one from `LostPops`. */
+  putLost(point: PopCheckPoint, done: Recorded): void {
+    this.#owed.set(point, done)
+    this.#putOwed()
+  }
+
+  #putOwed(): void {
+    for (const [point, done] of this.#owed) {
+      if (point.openCount > 0)
+        this.#putPoint(point, (isStored, reviveOffset) => {
+          if (!isStored) this.#owed.set(point, done)
+          done(isStored, reviveOffset)
+        })
+      this.#owed.delete(point)
+    }
+  }
+
+  #putPoint(point: PopCheckPoint, done: Recorded, isUrgent = false): void {
+    const { invisibleMs, openOffsets: queueOffsets } = point
+    const body = encodePopCheckPoint({ ...placeOf(point), queueOffsets, invisibleMs }, this.#brokerName)
+    this.#append({ tag: PopTag.CHECK_POINT, body, dueMs: point.dueMs }, done, isUrgent)
+  }
+
+  /**
+   * Records that a message is settled, in one record with the others of its check point in this
+   * turn.
+   */
+  settle(point: PopCheckPoint, queueOffset: number, done: Recorded): void {
+    if (this.#settling.size === 0) this.#addWork(this.#putSettled)
+    const settling = this.#settling.get(point)
+    if (settling) settling.push({ queueOffset, done })
+    else this.#settling.set(point, [{ queueOffset, done }])
+  }
+
+  /** Takes back a call of `settle` whose record is not appended yet. Its callback is then not called. */
+  withdraw(point: PopCheckPoint, queueOffset: number): void {
+    const others = this.#settling.get(point)?.filter((each) => each.queueOffset !== queueOffset) ?? []
+    if (others.length > 0) this.#settling.set(point, others)
+    else this.#settling.delete(point)
+  }
+
+  /** Returns a queue of the log. Only RocketMQ uses queues other than 0. */
+  queue(queueId: number): ConsumeQueue {
+    return this.#store.queues.queue(this.#store.topic(this.topic), queueId)
+  }
+
+  /** Reads all records of a queue from an offset on. Blocks the event loop. */
+  *records(from: number, queueId = 0): Generator<ReviveRecord> {
+    const queue = this.#store.queues.existing(this.topic, queueId)
+    const scan = new RecordScan()
+    const properties = new PropertyScan()
+    for (let offset = Math.max(from, queue?.localStart ?? 0); queue && offset < queue.maxOffset; offset++) {
+      const record = this.#store.recordOf(queue, offset)
+      if (!record || scan.read(record, 0, record.length, ownOffsetOf(record)) !== 'message') continue
+      properties.read(record, scan.propertiesAt, scan.propertiesEnd)
+      yield {
+        tag: properties.optionalText(PropertyName.TAGS) ?? '',
+        body: record.subarray(scan.bodyAt, scan.bodyEnd),
+        reviveOffset: offset,
+        physicalOffset: scan.physicalOffset,
+        isFromTimer: properties.find(PropertyName.REAL_TOPIC) >= 0,
+      }
+    }
+  }
+
+  readonly #putSettled = (): void => {
+    const settling = this.#settling
+    this.#settling = new Map()
+    for (const [point, settled] of settling) {
+      const onRecorded: Recorded = (isStored, reviveOffset) => {
+        for (const { done } of settled) done(isStored, reviveOffset)
+      }
+      const queueOffsets = settled.map(({ queueOffset }) => queueOffset)
+      const body = encodePopAck({ ...placeOf(point), queueOffsets }, this.#brokerName)
+      const tag = queueOffsets.length > 1 ? PopTag.BATCH_ACK : PopTag.ACK
+      try {
+        this.#append({ tag, body, dueMs: point.dueMs }, onRecorded, true)
+      } catch (error) {
+        if (!(error instanceof MqError)) throw error
+        onRecorded(false, -1)
+      }
+    }
+  }
+
+  #append(record: { tag: string; body: Buffer; dueMs: number }, done: Recorded, isUrgent: boolean): void {
+    const { tag, body, dueMs } = record
+    const draft = this.#draft
+    draft.queue = this.queue(0)
+    draft.topic = this.#store.topic(this.topic).topicBytes
+    draft.bornTimestampMs = this.#store.nextStoreTimestampMs
+    draft.bornHost = this.#storeHost
+    draft.storeHost = this.#storeHost
+    draft.body = body
+    draft.bodyEnd = body.length
+    // a RocketMQ broker that continues with this store needs the time
+    draft.properties = Buffer.from(
+      `${PropertyName.TAGS}\u0001${tag}\u0002${PropertyName.TIMER_DELIVER_MS}\u0001${dueMs}\u0002`,
+    )
+    draft.propertiesEnd = draft.properties.length
+    draft.tagsCode = javaHashCode(tag)
+    if (isUrgent && this.#store.refusal !== undefined) this.#store.appendEnding(draft, new RecordWaiter(done))
+    else this.#store.appendForPop(draft, new RecordWaiter(done), 0)
+  }
+}
+
+class RecordWaiter {
+  readonly #done: Recorded
+
+  constructor(done: Recorded) {
+    this.#done = done
+  }
+
+  appended(outcome: AppendOutcome, _token: number, _queueId: number, queueOffset: number): void {
+    this.#done(outcome !== 'notWritable', queueOffset)
+  }
+}
+
+function placeOf(point: PopCheckPoint) {
+  const { group, popTimeMs, queueId, startOffset, topic } = point
+  return { group, topic, queueId, startOffset, popTimeMs }
+}

@@ -1,0 +1,189 @@
+import { DeadlineTimer } from '../../../../base/deadline-timer.ts'
+import type { Clock } from '../../../../base/host.ts'
+import { PacedWork } from '../../../../base/paced-work.ts'
+import { keep, keptBytesOf, type WaitingPeer } from '../../../../base/peer.ts'
+import { WorkSlices } from '../../../../base/work-slices.ts'
+import { poppedTopicOf } from '../../../../protocol/model/names.ts'
+import type { ArrivalSource, ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
+import { PopHold, type PopHoldLimits } from './pop-hold.ts'
+import type { GroupQueue } from './pop-order.ts'
+
+/** Maximum time that a request may wait for a message. */
+const WAIT_MS_MAX = 60_000
+
+/** More lines or requests than this that wake together are continued in slices. */
+const WOKEN_AT_ONCE = 16
+
+/** A request that found no messages to pop, and waits. */
+export interface WaitingPop {
+  readonly peer: WaitingPeer
+  /** Monotonic time until which it may wait. */
+  readonly deadlineMs: number
+}
+
+/** What a request waits for. Queue id -1 means any queue. */
+export type PopLine = GroupQueue & {
+  readonly isOrdered: boolean
+  /** Texts of the client, which stay in memory meanwhile. */
+  readonly expression?: string | undefined
+  readonly attemptId?: string | undefined
+}
+
+/** Whether a request waits. `late`: its time is up; `full`: too many requests wait. */
+export type HoldOutcome = 'held' | 'late' | 'full'
+
+/** Requests that wait for messages to pop, with the timer for their deadlines. */
+export class HeldPops<Waiting extends WaitingPop> {
+  readonly #clock: Clock
+  readonly #hold: PopHold<Waiting>
+  readonly #resume: (waiting: Waiting) => boolean
+  readonly #timer: DeadlineTimer
+  /**
+   * Requests that are reading very many queues, and whether messages have arrived for each since it
+   * began.
+   */
+  readonly #walks = new Map<Waiting, boolean>()
+  readonly #woken: PacedWork
+  /** Requests whose time is up, until they are tried for the last time. */
+  readonly #due = new Set<Waiting>()
+  #isStopped = false
+
+  /**
+   * @param resume tries a request again; returns whether the next request of the line may find
+   *   messages too
+   */
+  constructor(clock: Clock, limits: PopHoldLimits, resume: (waiting: Waiting) => boolean) {
+    this.#clock = clock
+    this.#hold = new PopHold(limits)
+    this.#resume = (waiting) => {
+      if (!this.#walks.has(waiting)) return resume(waiting)
+      this.#walks.set(waiting, true)
+      return true
+    }
+    this.#woken = new PacedWork(clock)
+    this.#timer = new DeadlineTimer(clock, this.#expire)
+  }
+
+  /** Number of requests that wait for the same. */
+  countOf(line: PopLine): number {
+    return this.#hold.countOf(keyOf(line))
+  }
+
+  /** Returns the deadline of a request whose client waits for `waitMs`. */
+  deadlineMs(waitMs: number): number {
+    return this.#clock.monoMs() + Math.min(waitMs, WAIT_MS_MAX)
+  }
+
+  /** Lets a request wait. */
+  hold(line: PopLine, sources: readonly ArrivalSource[], waiting: Waiting): HoldOutcome {
+    const { peer, deadlineMs } = waiting
+    if (deadlineMs <= this.#clock.monoMs()) return 'late'
+    const keptBytes = keptBytesOf((line.expression?.length ?? 0) + (line.attemptId?.length ?? 0))
+    if (keptBytes > 0 && peer.room?.isTight) return 'full'
+    const onRelease = keptBytes > 0 ? keep(peer, keptBytes) : undefined
+    const held = { key: keyOf(line), sources, connectionId: peer.id, deadlineMs, waiting, onRelease }
+    if (!this.#hold.hold(held)) {
+      onRelease?.()
+      return 'full'
+    }
+    this.#timer.fireBy(deadlineMs)
+    return 'held'
+  }
+
+  /**
+   * Lets a request read very many queues, some in each turn. Meanwhile it waits like others, so
+   * that messages arriving in queues it has already read wake it.
+   * @param readMore reads some more queues; returns whether there are more
+   * @returns how the request waits now; 'woken' if it no longer waits and may try again
+   * @throws errors of `readMore`; the request no longer waits then
+   */
+  async walk(
+    line: PopLine,
+    sources: readonly ArrivalSource[],
+    waiting: Waiting,
+    readMore: () => boolean,
+  ): Promise<HoldOutcome | 'woken'> {
+    const slices = new WorkSlices(this.#clock)
+    this.#walks.set(waiting, false)
+    const outcome = this.hold(line, sources, waiting)
+    try {
+      do await slices.pause()
+      while (!this.#isStopped && readMore())
+      return this.#walks.get(waiting) ? 'woken' : outcome
+    } catch (error) {
+      this.leave(line, waiting)
+      throw error
+    } finally {
+      this.#walks.delete(waiting)
+    }
+  }
+
+  /**
+   * Called when messages have arrived in a queue. Wakes waiting requests until one finds nothing.
+   */
+  arrived(queue: ConsumeQueue): void {
+    const keys = this.#hold.keysOf(queue)
+    for (const key of keys) {
+      if (keys.length <= WOKEN_AT_ONCE) this.#wake(key)
+      else this.#woken.run(() => this.#wake(key))
+    }
+  }
+
+  /** Called when there may be messages for the requests that wait in this line. */
+  wake(line: PopLine): void {
+    this.#wake(keyOf(line))
+  }
+
+  /** Called when clients may pop from a queue again. */
+  freed(queue: GroupQueue): void {
+    const topic = poppedTopicOf(queue.group, queue.topic)
+    for (const isOrdered of [true, false])
+      for (const queueId of [queue.queueId, -1]) this.wake({ ...queue, topic, queueId, isOrdered })
+  }
+
+  /** Called when a request has found messages itself and no longer waits. */
+  leave(line: PopLine, waiting: Waiting): void {
+    this.#hold.leave(keyOf(line), waiting)
+  }
+
+  connectionClosed(connectionId: number): void {
+    this.#hold.connectionClosed(connectionId)
+  }
+
+  /**
+   * Removes and returns all waiting requests when the broker is shutting down. Later calls return
+   * none.
+   */
+  stop(): Waiting[] {
+    if (this.#isStopped) return []
+    this.#isStopped = true
+    this.#timer.cancel()
+    const held = this.#hold.releaseAll().map(({ waiting }) => waiting)
+    const all = new Set([...held, ...this.#due, ...this.#walks.keys()])
+    this.#due.clear()
+    return [...all]
+  }
+
+  #wake(key: string): void {
+    for (let count = 0; count < WOKEN_AT_ONCE; count++) {
+      const held = this.#hold.next(key)
+      if (!held || (!held.waiting.peer.isClosed && !this.#resume(held.waiting))) return
+    }
+    this.#woken.count(WOKEN_AT_ONCE)
+    this.#woken.run(() => this.#wake(key))
+  }
+
+  readonly #expire = (): number | undefined => {
+    for (const { waiting } of this.#hold.due(this.#clock.monoMs())) {
+      this.#due.add(waiting)
+      this.#woken.run(() => {
+        if (this.#due.delete(waiting) && !waiting.peer.isClosed) this.#resume(waiting)
+      })
+    }
+    return this.#hold.nextDueMs
+  }
+}
+
+function keyOf({ group, isOrdered, queueId, topic }: PopLine): string {
+  return `${topic}@${group}@${Math.max(queueId, -1)}${isOrdered ? '@ordered' : ''}`
+}

@@ -1,0 +1,23 @@
+import { isPopRetryTopicV2, poppedTopicOf, popRetryTopicV2Of } from '../../../../protocol/model/names.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
+
+/** Above the id of any real queue. */
+const ALIAS_QUEUE_ID_MIN = 1_000_000_000
+
+/**
+ * Presents a queue of `%RETRY%group+topic` as one of `%RETRY%group_topic`. Older Java clients take the origin
+ * `2` for the topic itself, and would acknowledge its messages. The queue id keeps the handles of both apart.
+ */
+export function aliasOf({ queueId, topic }: TopicQueue): TopicQueue {
+  if (!isPopRetryTopicV2(topic)) return { topic, queueId }
+  return { topic: topic.replace('+', '_'), queueId: queueId + ALIAS_QUEUE_ID_MIN }
+}
+
+/** Reverses `aliasOf`. */
+export function withoutAlias<Place extends TopicQueue & { readonly group: string }>(place: Place): Place {
+  const { group, queueId, topic } = place
+  if (queueId < ALIAS_QUEUE_ID_MIN) return place
+  const popped = poppedTopicOf(group, topic)
+  if (popped === topic) return place
+  return { ...place, topic: popRetryTopicV2Of(group, popped), queueId: queueId - ALIAS_QUEUE_ID_MIN }
+}

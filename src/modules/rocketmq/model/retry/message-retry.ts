@@ -1,0 +1,374 @@
+import { MqError } from '../../../../base/errors.ts'
+import type { Clock, Random } from '../../../../base/host.ts'
+import { whenLoaded } from '../../../../base/not-loaded.ts'
+import {
+  consumerCauseOf,
+  type DeadLetterCause,
+  DLQ_REASON,
+  GIVEN_CAUSE,
+  reasonProperties,
+} from '../../../../protocol/message/dead-letter-reason.ts'
+import { decodeMessage, type MessageExt } from '../../../../protocol/message/message-codec.ts'
+import { offsetMessageIdText } from '../../../../protocol/message/message-id.ts'
+import { PropertyName } from '../../../../protocol/message/message-properties.ts'
+import { RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { TopicSysFlag } from '../../../../protocol/message/sys-flag.ts'
+import {
+  dlqTopicOf,
+  groupOfTopic,
+  isDlqTopic,
+  isForbiddenToSend,
+  isRetryTopic,
+  retryTopicOf,
+} from '../../../../protocol/model/names.ts'
+import { isWritable, PERMISSION_DEFAULT } from '../../../../protocol/model/permission.ts'
+import type { SubscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
+import type { MessageStore } from '../../../../store/message-store.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
+import { levelQueue, TIMER_REQUESTS } from '../delay/delay-diversion.ts'
+import type { QueueLocks } from '../locks/queue-locks.ts'
+import { OF_EARLIER_FAILURE } from '../../../../broker/topics/message/added-properties.ts'
+import { appendOutcome } from '../../../../broker/topics/message/append-promise.ts'
+import type { Diversion } from '../../../../broker/topics/message/diversion.ts'
+import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
+import { DIVERTED_PROPERTIES_BYTES_MAX, type StoredProperties } from '../../../../broker/topics/message/stored-properties.ts'
+import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
+import type { Topic, TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
+import type { CopyChanges, MessageCopier } from '../../../../broker/send/message-copier.ts'
+import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
+import { originalTopicOf } from '../../../../broker/topics/retries/copy-origins.ts'
+import { keepOffsetId } from '../../../../broker/topics/retries/kept-ids.ts'
+import { isRedriven, isRestored } from '../../../../broker/topics/retries/redriven-letters.ts'
+import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
+import { decideRetry, type RetryDecision } from './retry-rules.ts'
+
+const DETACHED = [PropertyName.TERN_RETRY_DETACHED, '1'] as const
+
+const NOT_IN_RETRY: ReadonlySet<string> = new Set([...TIMER_REQUESTS, ...OF_EARLIER_FAILURE])
+
+/** Request of a group to retry a message that it could not consume. */
+interface SendBackRequest {
+  readonly group: string
+  /** Offset of the message in the commit log. */
+  readonly physicalOffset: number
+  /**
+   * Delay level of the retry; 0: the broker chooses; negative: no retry, the message becomes a dead
+   * letter.
+   */
+  readonly delayLevel: number
+  /**
+   * Retries after which the message becomes a dead letter; undefined: the group's setting applies.
+   */
+  readonly reconsumeTimesMax: number | undefined
+  /** Marks the retry topic if it has to be created. */
+  readonly isUnitMode: boolean
+  /** The consumer's error, for a dead letter. */
+  readonly reason?: string | undefined
+  /** For a dead letter. Default: it follows from the other fields. */
+  readonly cause?: DeadLetterCause | undefined
+}
+
+interface FailedMessage extends MessageExt {
+  /** See `originalTopicOf`. */
+  readonly originalTopic: string
+}
+
+/** Where the copy was stored. `ignored`: the group has no retry queues, or the message is obsolete. */
+type SendBackResult = 'retry' | 'deadLetter' | 'ignored' | 'notFound'
+
+/**
+ * Retries messages that a group could not consume. A copy of the message waits in a delay queue,
+ * longer each time, and then goes to the group's retry topic. After the last retry it goes to the
+ * dead-letter topic (RocketMQ's AbstractSendMessageProcessor; docs/protocol/semantics.md#retries).
+ */
+export class MessageRetry {
+  readonly #settings: BrokerSettings
+  readonly #store: MessageStore
+  readonly #groups: SubscriptionGroupTable
+  readonly #topics: TopicTable
+  readonly #owners: RetryOwners
+  readonly #clients: ClientRegistry
+  readonly #locks: QueueLocks
+  readonly #copier: MessageCopier
+  readonly #stats: BrokerStats
+  readonly #offsets: ConsumerOffsets
+  readonly #clock: Clock
+  readonly #random: Random
+  readonly #record = new RecordScan()
+
+  constructor(parts: {
+    settings: BrokerSettings
+    store: MessageStore
+    groups: SubscriptionGroupTable
+    topics: TopicTable
+    retryOwners: RetryOwners
+    clients: ClientRegistry
+    locks: QueueLocks
+    copier: MessageCopier
+    stats: BrokerStats
+    offsets: ConsumerOffsets
+    clock: Clock
+    random: Random
+  }) {
+    this.#settings = parts.settings
+    this.#store = parts.store
+    this.#groups = parts.groups
+    this.#topics = parts.topics
+    this.#owners = parts.retryOwners
+    this.#clients = parts.clients
+    this.#locks = parts.locks
+    this.#copier = parts.copier
+    this.#stats = parts.stats
+    this.#offsets = parts.offsets
+    this.#clock = parts.clock
+    this.#random = parts.random
+  }
+
+  /** Returns the retry topic of a group. Creates it if it does not exist. */
+  retryTopic({ groupName, retryQueueNums }: SubscriptionGroupConfig, isUnitMode = false): Topic {
+    return this.#topics.ensure(retryTopicOf(groupName), {
+      readQueueNums: retryQueueNums,
+      writeQueueNums: retryQueueNums,
+      perm: PERMISSION_DEFAULT,
+      topicSysFlag: isUnitMode ? TopicSysFlag.UNIT_SUB : 0,
+    })
+  }
+
+  /**
+   * Returns the dead-letter topic of a group. Creates it if it does not exist, readable and with
+   * one queue (DLQ_NUMS_PER_GROUP).
+   */
+  deadLetterTopic(group: string): Topic {
+    return this.#topics.ensure(dlqTopicOf(group), {
+      readQueueNums: 1,
+      writeQueueNums: 1,
+      perm: PERMISSION_DEFAULT,
+    })
+  }
+
+  /**
+   * Returns a retry or dead-letter topic for a client that sends to it. Creates the group if
+   * clients may do so.
+   * @throws MqError groupNotExist, invalidParameter
+   */
+  topicForSend(name: string): Topic {
+    const group = groupOfTopic(name) ?? ''
+    const config = this.#groups.forUse(group)
+    return name === dlqTopicOf(group) ? this.deadLetterTopic(group) : this.retryTopic(config)
+  }
+
+  /**
+   * Handles a message that a group sends back (CONSUMER_SEND_MSG_BACK): stores a copy with one more
+   * retry in the delay queue of its level. Resolves when the copy is stored. The order of the
+   * checks is RocketMQ's.
+   * @throws MqError groupNotExist, noPermission, notWritable, busy, messageIllegal
+   */
+  async sendBack(given: SendBackRequest): Promise<SendBackResult> {
+    const group = this.#groups.forUse(given.group)
+    if (!isWritable(this.#settings.brokerPermission))
+      throw new MqError('noPermission', 'the broker is not writable (setting brokerPermission)')
+    if (group.retryQueueNums <= 0) return 'ignored'
+    const retryTopic = this.retryTopic(group, given.isUnitMode)
+    if (!isWritable(retryTopic.config.perm))
+      throw new MqError('noPermission', `topic ${retryTopic.name} is not writable`)
+    const read = whenLoaded(() => this.#store.recordAt(given.physicalOffset))
+    const bytes = read instanceof Promise ? await read : read
+    const stored = bytes && decodeMessage(bytes)
+    // consumers never receive internal messages such as half messages
+    if (!stored || isForbiddenToSend(stored.topic) || this.#topics.isLocked(stored.topic)) return 'notFound'
+    const record = this.#scanned(bytes, given.physicalOffset)
+    if (this.#owners.isGone(record, given.group)) return 'ignored'
+    if (isRetryTopic(stored.topic) && !this.#owners.knownOwnersOf(record)) {
+      await this.#owners.trace([record.physicalOffset])
+      return this.sendBack(given)
+    }
+    const message = { ...stored, originalTopic: originalTopicOf(this.#owners, record, given.group) }
+    const { delayLevel, reconsumeTimesMax = group.retryMaxTimes } = given
+    const decision = decideRetry({ reconsumeTimes: message.reconsumeTimes, reconsumeTimesMax, delayLevel })
+    const retry = decision.isDead ? undefined : this.#retryChanges(message, retryTopic, group, decision)
+    // a message without room for the properties of a retry must not be sent back for ever (R14)
+    const isDead = !retry || !this.#copier.fits(this.#scanned(bytes, given.physicalOffset), retry)
+    await this.storeCopy(
+      this.#scanned(bytes, given.physicalOffset),
+      isDead ? this.#deadLetterChanges(message, given, decision) : retry,
+    )
+    const offsets = this.#offsets.of(given.group, message.originalTopic)
+    this.#stats.sentBack(offsets)
+    if (isDead) this.#stats.deadLettered(offsets)
+    return isDead ? 'deadLetter' : 'retry'
+  }
+
+  /**
+   * Handles a message that a client sends to a retry topic itself because the request to send it
+   * back has failed. After the last retry it goes to the dead-letter topic (RocketMQ's
+   * handleRetryAndDLQ).
+   */
+  readonly divert = (message: IncomingMessage, properties: StoredProperties): Diversion | undefined => {
+    const { topic } = message
+    if (!topic?.isRetry) {
+      if (isDlqTopic(message.topicName) && !isRestored(message, properties))
+        properties.set(sentReasonOf(properties, 'rejected'), OF_EARLIER_FAILURE)
+      return undefined
+    }
+    keepOffsetId(this.#store, properties)
+    const group = groupOfTopic(topic.name) ?? ''
+    const cause = isRedriven(message, properties) ? undefined : this.#causeOf(message, properties, group)
+    if (!cause) {
+      this.#topics.useName(topic.name)
+      properties.set([[PropertyName.TERN_RETRY_GROUP, group], DETACHED], OF_EARLIER_FAILURE)
+      return undefined
+    }
+    const { scan } = properties
+    const origin = scan.optionalText(PropertyName.RETRY_TOPIC)
+    const offsets = origin === undefined ? undefined : this.#offsets.find(group, origin)
+    properties.set(
+      [
+        [PropertyName.DELAY, '-1'],
+        ...sentReasonOf(properties, cause),
+        ...originOf({
+          topic: origin,
+          messageId: scan.optionalText(PropertyName.UNIQ_KEY),
+        }),
+      ],
+      OF_EARLIER_FAILURE,
+    )
+    return {
+      topic: this.deadLetterTopic(group).queues,
+      queueId: 0,
+      ...(offsets && { onStored: () => this.#stats.deadLettered(offsets) }),
+    }
+  }
+
+  /** Why a message that a client sends to a retry topic is a dead letter; undefined if it is none. */
+  #causeOf(
+    message: IncomingMessage,
+    { end, scan }: StoredProperties,
+    group: string,
+  ): DeadLetterCause | undefined {
+    const { retryMaxTimes } = this.#groups.forUse(group)
+    // a group that locks queues consumes in order: it has already retried locally, and this message
+    // has failed for good
+    if (this.#locks.isHolding(group, this.#clock.nowMs())) return 'ordered'
+    if (message.reconsumeTimes > (message.reconsumeTimesMax ?? retryMaxTimes)) return 'exhausted'
+    // a refusal would make the client send it for ever (R14)
+    const cannotWait =
+      end > DIVERTED_PROPERTIES_BYTES_MAX && Number(scan.optionalText(PropertyName.DELAY)) > 0
+    return cannotWait ? 'tooLarge' : undefined
+  }
+
+  #retryChanges(
+    message: FailedMessage,
+    topic: Topic,
+    { groupName, retryQueueNums }: SubscriptionGroupConfig,
+    { level, reconsumeTimes }: RetryDecision,
+  ): CopyChanges {
+    // a retry that cannot be delivered would block its delay level for all groups
+    this.#topics.useName(topic.name)
+    const { levelMax } = this.#store.delayLevels
+    // an existing retry topic keeps its number of queues when `retryQueueNums` is raised
+    const queueNums = Math.min(retryQueueNums, Math.max(topic.config.readQueueNums, 1))
+    const isDetached =
+      isDlqTopic(message.topic) ||
+      (isRetryTopic(message.topic) && message.properties.has(PropertyName.TERN_RETRY_DETACHED))
+    return {
+      ...levelQueue(this.#store, level),
+      reconsumeTimes,
+      preparedTransactionOffset: 0,
+      drop: NOT_IN_RETRY,
+      set: new Map([
+        ...historyOf(message),
+        [PropertyName.DELAY, String(Math.min(level, levelMax))],
+        [PropertyName.TERN_RETRY_GROUP, groupName],
+        ...(isDetached ? [DETACHED] : []),
+        [PropertyName.REAL_TOPIC, topic.name],
+        [PropertyName.REAL_QID, String(this.#random.u32() % queueNums)],
+      ]),
+    }
+  }
+
+  #deadLetterChanges(
+    message: FailedMessage,
+    given: SendBackRequest,
+    { isDead, reconsumeTimes }: RetryDecision,
+  ): CopyChanges {
+    const { group, delayLevel, cause = delayLevel < 0 ? 'rejected' : 'exhausted' } = given
+    const { properties } = message
+    return {
+      topic: this.deadLetterTopic(group).queues,
+      queueId: 0,
+      reconsumeTimes,
+      preparedTransactionOffset: 0,
+      mayShrink: true,
+      drop: OF_EARLIER_FAILURE,
+      set: new Map([
+        ...reasonProperties(isDead ? cause : 'tooLarge', given.reason),
+        ...historyOf(message),
+        ...this.#popMarkOf(message, group),
+        // a level left from an earlier delay must not delay the dead letter
+        [PropertyName.DELAY, '0'],
+        ...originOf({
+          topic: message.originalTopic,
+          messageId: properties.get(PropertyName.UNIQ_KEY),
+        }),
+      ]),
+    }
+  }
+
+  /** After a restart, only this property tells a redrive that the group pops. */
+  #popMarkOf({ originalTopic, properties }: FailedMessage, group: string): [string, string][] {
+    const wasPopped = this.#offsets.find(group, originalTopic)?.activity.wasPopped
+    if (!wasPopped || this.#clients.consumerGroup(group)?.hasPullers) return []
+    const name = PropertyName.FIRST_POP_TIME
+    return [[name, properties.get(name) ?? String(this.#clock.nowMs())]]
+  }
+
+  #scanned(bytes: Buffer, physicalOffset: number): RecordScan {
+    this.#record.read(bytes, 0, bytes.length, physicalOffset)
+    return this.#record
+  }
+
+  /**
+   * Stores a copy of a message that its consumer gives up afterwards.
+   * @throws MqError notWritable, busy, messageIllegal
+   */
+  async storeCopy(record: RecordScan, changes: CopyChanges): Promise<void> {
+    const outcome = await appendOutcome((waiter) => {
+      this.#copier.copy(record, { ...changes, waitsForDisk: true }, waiter, 0)
+    })
+    if (outcome === 'notWritable')
+      throw new MqError('notWritable', this.#store.refusal ?? 'the log is not writable')
+    // the consumer commits its offset after this response: a message that is not on disk, or only
+    // on this machine, could be lost
+    if (outcome === 'flushTimeout')
+      throw new MqError('notWritable', 'the disk has not confirmed the message (FLUSH_DISK_TIMEOUT)')
+    if (outcome === 'replicaTimeout')
+      throw new MqError('notWritable', 'no slave has confirmed the message (FLUSH_SLAVE_TIMEOUT)')
+  }
+}
+
+/** Explains a dead letter that a client sends. A reason without `GIVEN_CAUSE` is that of an earlier failure. */
+function sentReasonOf({ scan }: StoredProperties, cause: DeadLetterCause): [string, string][] {
+  const given = consumerCauseOf(scan.optionalText(GIVEN_CAUSE))
+  return given ? reasonProperties(given, scan.optionalText(DLQ_REASON)) : reasonProperties(cause)
+}
+
+/** Properties with the original topic and message id, for consumers. */
+function historyOf(message: FailedMessage): [string, string][] {
+  const { properties } = message
+  const ownId = offsetMessageIdText({ host: message.storeHost, offset: message.commitLogOffset })
+  return [
+    [PropertyName.RETRY_TOPIC, message.originalTopic],
+    [PropertyName.ORIGIN_MESSAGE_ID, properties.get(PropertyName.ORIGIN_MESSAGE_ID) ?? ownId],
+    [PropertyName.WAIT, 'false'],
+  ]
+}
+
+/** Returns the properties that name a dead letter's origin. RocketMQ's gRPC proxy uses these names. */
+function originOf(origin: { topic: string | undefined; messageId: string | undefined }): [string, string][] {
+  const pairs: [string, string][] = []
+  if (origin.topic !== undefined) pairs.push([PropertyName.DLQ_ORIGIN_TOPIC, origin.topic])
+  if (origin.messageId !== undefined) pairs.push([PropertyName.DLQ_ORIGIN_MESSAGE_ID, origin.messageId])
+  return pairs
+}

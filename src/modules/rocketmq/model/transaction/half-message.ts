@@ -1,0 +1,92 @@
+import { PropertyName } from '../../../../protocol/message/message-properties.ts'
+import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
+import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
+import { SystemTopic } from '../../../../protocol/model/names.ts'
+import type { StoreClock } from '../../../../store/append/store-clock.ts'
+
+/** Message of an open transaction in the half topic: RocketMQ's half message. */
+export interface HalfMessage {
+  /**
+   * Log offset of the message as its producer sent it. Identifies the transaction in all copies.
+   */
+  readonly origin: number
+  readonly physicalOffset: number
+  readonly queueOffset: number
+  /** Producer group. */
+  readonly group: string
+  /** Its destination. */
+  readonly topic: string
+  /** Store time by the broker's wall clock. The producer's clock may be wrong. */
+  readonly storedMs: number
+  /**
+   * Milliseconds after `storedMs` in which the producer gets no check
+   * (CHECK_IMMUNITY_TIME_IN_SECONDS); undefined: the broker's setting applies.
+   */
+  readonly immunityMs: number | undefined
+  /** Whether this is a copy for a check, made after the immunity time. */
+  readonly isTimeOver: boolean
+  /** Number of checks sent to the producer. */
+  readonly checks: number
+}
+
+const properties = new PropertyScan()
+
+/** Reads a half message from its record; undefined if the record is not one. */
+export function halfMessageOf(record: RecordScan, time: StoreClock): HalfMessage | undefined {
+  if (record.topic !== SystemTopic.TRANS_HALF) return undefined
+  properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
+  const immunity = properties.optionalText(PropertyName.CHECK_IMMUNITY_TIME_IN_SECONDS)
+  const checks = Number(properties.optionalText(PropertyName.TRANSACTION_CHECK_TIMES) ?? 0) || 0
+  // RocketMQ also copies messages within their immunity time, and counts these copies as checks
+  const isCheckedByRocketmq =
+    checks > 0 && properties.optionalText(PropertyName.TRAN_PREPARED_QUEUE_OFFSET) === undefined
+  return {
+    origin: originOf(record),
+    physicalOffset: record.physicalOffset,
+    queueOffset: record.queueOffset,
+    group: properties.optionalText(PropertyName.PGROUP) ?? '',
+    topic: properties.optionalText(PropertyName.REAL_TOPIC) ?? '',
+    storedMs: time.wallMs(record.storeTimestampMs),
+    // -1 means the broker's setting, as in RocketMQ
+    immunityMs: immunity && /^\+?\d{1,10}$/.test(immunity) ? Number(immunity) * 1000 : undefined,
+    isTimeOver: record.preparedTransactionOffset > 0 || isCheckedByRocketmq,
+    checks,
+  }
+}
+
+/** A copy of a half message made by RocketMQ, which has no reference to the original. */
+export interface UnmarkedCopy {
+  /** Unique key, which is the same in all copies. */
+  readonly uniqueKey: string
+  /** Queue offset of the original, if the copy was made because of the immunity time. */
+  readonly firstQueueOffset: number | undefined
+}
+
+/**
+ * Returns what identifies a copy made by RocketMQ; undefined for copies with a reference to the
+ * original.
+ */
+export function unmarkedCopyOf(record: RecordScan): UnmarkedCopy | undefined {
+  if (record.preparedTransactionOffset > 0) return undefined
+  properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
+  const uniqueKey = properties.optionalText(PropertyName.UNIQ_KEY)
+  if (uniqueKey === undefined) return undefined
+  const first = properties.optionalText(PropertyName.TRAN_PREPARED_QUEUE_OFFSET) ?? ''
+  return { uniqueKey, firstQueueOffset: /^\d{1,15}$/.test(first) ? Number(first) : undefined }
+}
+
+/**
+ * Returns the reference to the original, which a copy has in its field for the prepared
+ * transaction.
+ */
+export function originMark(origin: number): number {
+  return origin + 1
+}
+
+/**
+ * Returns the transaction of a half message or parked message. RocketMQ writes no references, so
+ * each of its copies is a separate origin.
+ */
+export function originOf({ physicalOffset, preparedTransactionOffset }: RecordScan): number {
+  return preparedTransactionOffset > 0 ? preparedTransactionOffset - 1 : physicalOffset
+}

@@ -1,0 +1,100 @@
+import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import {
+  both,
+  ifPresent,
+  onCluster,
+  onConsumed,
+  oneOrAll,
+  onGroup,
+  onTopic,
+  READS,
+} from '../../../../auth/requests/rights.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { messageProgress } from '../../model/admin/message-progress.ts'
+import { countPending } from '../../model/admin/pending-counts.ts'
+import { countDelays, listDelays } from '../../model/admin/pending-delays.ts'
+import { listTransactions } from '../../model/admin/pending-transactions.ts'
+import { kindOfRecord } from '../../model/admin/record-kind.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { encodeKafkaTransactions } from '../../../../protocol/body/kafka-transactions.ts'
+import { encodeMessageProgress } from '../../../../protocol/body/message-progress.ts'
+import { encodePendingCounts } from '../../../../protocol/body/pending-counts.ts'
+import { encodePendingList, PENDING_COUNT_MAX } from '../../../../protocol/body/pending-messages.ts'
+import { encodeKindOfRecord } from '../../../../protocol/body/record-kind.ts'
+import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { Senders } from '../guard/senders.ts'
+import { listHoldingTransactions, listKafkaTransactions } from './kafka-transactions.ts'
+
+export const pendingRequests = {
+  TERN_LIST_DELAYS: asQuery(onCluster('Get')),
+  TERN_COUNT_DELAYS: asQuery(onCluster('Get')),
+  TERN_LIST_TRANSACTIONS: asQuery(onCluster('Get')),
+  TERN_LIST_KAFKA_TRANSACTIONS: asQuery(oneOrAll('topic', onTopic('topic', ...READS))),
+  TERN_GET_RECORD_KIND: asQuery(onTopic('topic', ...READS)),
+  TERN_GET_MESSAGE_PROGRESS: asQuery(onConsumed('Get')),
+  TERN_COUNT_PENDING: asQuery(
+    both(ifPresent('topic', onTopic('topic', 'Get')), ifPresent('group', onGroup('group', 'Get'))),
+  ),
+  TERN_SKIP_RETRIES: asChange(both(onTopic('topic', 'Update'), onGroup('group', 'Update'))),
+} satisfies Declarations
+
+/** Requests about messages that wait: for their time, their producer, or a group. */
+export function pendingHandlers(broker: Broker, senders: Senders): HandlerFamily {
+  return {
+    [RequestCode.TERN_LIST_DELAYS]: async (request) => {
+      const [wanted, isReadable] = [request.optionalText('topic'), senders.readable(request)]
+      const isShown = (topic: string): boolean => (wanted ?? topic) === topic && isReadable(topic)
+      return {
+        body: encodePendingList(
+          await listDelays(broker, isShown, countOf(request), senders.callerOf(request)),
+        ),
+      }
+    },
+    [RequestCode.TERN_COUNT_DELAYS]: async (request) => ({
+      body: encodePendingList(await countDelays(broker, senders.readable(request))),
+    }),
+    [RequestCode.TERN_LIST_TRANSACTIONS]: async (request) => ({
+      body: encodePendingList(
+        await listTransactions(
+          broker,
+          { group: request.optionalText('group'), isShown: senders.readable(request) },
+          countOf(request),
+        ),
+      ),
+    }),
+    [RequestCode.TERN_LIST_KAFKA_TRANSACTIONS]: (request) => {
+      const topic = request.optionalText('topic')
+      if (topic) return { body: encodeKafkaTransactions(listHoldingTransactions(broker, topic)) }
+      const wanted = { id: request.optionalText('group'), isShown: senders.readable(request) }
+      return { body: encodeKafkaTransactions(listKafkaTransactions(broker, wanted, countOf(request))) }
+    },
+    [RequestCode.TERN_COUNT_PENDING]: async (request) => {
+      const [group, topic] = ['group', 'topic'].map((name) => request.optionalText(name) || undefined)
+      if (!group && !topic)
+        throw new MqError('invalidParameter', 'the request needs a topic, a group or both')
+      return { body: encodePendingCounts(await countPending(broker, { group, topic })) }
+    },
+    [RequestCode.TERN_SKIP_RETRIES]: (request) =>
+      broker.deletions.skipRetries(request.text('group'), request.text('topic'))?.then(() => ({})) ?? {},
+    [RequestCode.TERN_GET_RECORD_KIND]: async (request) => {
+      const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
+      return { body: encodeKindOfRecord(await kindOfRecord(broker, queue, request.integer('offset'))) }
+    },
+    [RequestCode.TERN_GET_MESSAGE_PROGRESS]: async (request) => {
+      const queue = {
+        group: request.text('consumerGroup'),
+        topic: request.text('topic'),
+        queueId: request.integer('queueId'),
+      }
+      return { body: encodeMessageProgress(await messageProgress(broker, queue, request.integer('offset'))) }
+    },
+  }
+}
+
+/** @throws MqError invalidParameter */
+function countOf(request: Request): number {
+  const count = request.integer('maxNum')
+  if (count >= 1 && count <= PENDING_COUNT_MAX) return count
+  throw new MqError('invalidParameter', `maxNum must be from 1 to ${PENDING_COUNT_MAX}, got ${count}`)
+}

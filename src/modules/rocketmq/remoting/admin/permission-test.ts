@@ -1,0 +1,53 @@
+import { topicAccess } from '../../../../auth/accesses.ts'
+import { isAddressRange } from '../../../../auth/address-range.ts'
+import type { Authority, Verdict } from '../../../../auth/authority.ts'
+import { type Access, parseAction } from '../../../../auth/policy.ts'
+import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../../auth/requests/rights.ts'
+import { parseResourcePattern } from '../../../../auth/resource.ts'
+import { MqError } from '../../../../base/errors.ts'
+import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { Sources } from '../guard/sources.ts'
+
+export const permissionTestRequests = {
+  TERN_TEST_PERMISSION: asQuery(onCluster('Get')),
+} satisfies Declarations
+
+/**
+ * TERN_TEST_PERMISSION: what the guard would decide (docs/protocol/requests.md#administration).
+ * @param authority undefined without authentication
+ */
+export function permissionTestHandlers(authority: Authority | undefined, sources: Sources): HandlerFamily {
+  return {
+    [RequestCode.TERN_TEST_PERMISSION]: (request) => {
+      const sourceIp = givenIpOf(request) ?? sources.ofRequest(request).ip
+      const verdict = verdictOf(authority, request.text('username'), accessOf(request), sourceIp)
+      return { body: Buffer.from(JSON.stringify({ ...verdict, sourceIp })) }
+    },
+  }
+}
+
+function verdictOf(authority: Authority | undefined, name: string, access: Access, ip: string): Verdict {
+  if (!authority) return { isAllowed: true, reason: 'authentication is off, so all requests are allowed' }
+  const principal = authority.principal(name)
+  if (!principal) return { isAllowed: false, reason: `there is no user ${name.slice(0, 100)}` }
+  const refusal = principal.refusal(ip)
+  return refusal === undefined ? principal.verdict(access, ip) : { isAllowed: false, reason: refusal }
+}
+
+function accessOf(request: Request): Access {
+  const { kind, name, type } = parseResourcePattern(request.text('resource'))
+  if (kind !== 'literal' || type === 'Any')
+    throw new MqError('invalidParameter', 'the resource must be a single one, such as Topic:orders')
+  const action = parseAction(request.text('action'))
+  if (action === 'All')
+    throw new MqError('invalidParameter', 'no request needs the action All: test a single one, such as Pub')
+  return type === 'Topic' ? topicAccess(name, [action]) : { resource: { type, name }, anyOf: [action] }
+}
+
+function givenIpOf(request: Request): string | undefined {
+  const ip = request.optionalText('sourceIp')
+  if (ip === undefined || (isAddressRange(ip) && !ip.includes('/'))) return ip
+  throw new MqError('invalidParameter', `"${ip.slice(0, 60)}" is not an IP address`)
+}

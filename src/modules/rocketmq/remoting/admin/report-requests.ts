@@ -1,0 +1,74 @@
+import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import {
+  both,
+  ifPresent,
+  onCluster,
+  oneOrAll,
+  onGroup,
+  onTopic,
+  unlessVisibleOnly,
+} from '../../../../auth/requests/rights.ts'
+import { MqError } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { GroupReports } from '../../../../broker/admin/reports/group-reports.ts'
+import { ParkedCount } from '../../model/admin/parked-count.ts'
+import type { ReportPage } from '../../../../broker/admin/reports/report-page.ts'
+import { TopicReports } from '../../../../broker/admin/reports/topic-reports.ts'
+import { type ReportDetail, reportDetails } from '../../../../protocol/body/reports.ts'
+import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { Senders } from '../guard/senders.ts'
+import { BODY_BYTES_MAX, tooLarge } from '../reply/whole-tables.ts'
+
+const toAll = unlessVisibleOnly(onCluster('Get'))
+
+export const reportRequests = {
+  TERN_REPORT_TOPICS: asQuery(oneOrAll('topic', onTopic('topic', 'Get'), toAll)),
+  TERN_REPORT_GROUPS: asQuery(
+    oneOrAll('group', both(onGroup('group', 'Get'), ifPresent('topic', onTopic('topic', 'Get'))), toAll),
+  ),
+  TERN_COUNT_PARKED: asQuery(onCluster('Get')),
+} satisfies Declarations
+
+/** Requests for summaries of all topics and groups (docs/protocol/requests.md#administration). */
+export function reportHandlers(broker: Broker, senders: Senders): HandlerFamily {
+  const [topics, groups, parked] = [
+    new TopicReports(broker),
+    GroupReports.of(broker),
+    new ParkedCount(broker),
+  ]
+  return {
+    [RequestCode.TERN_REPORT_TOPICS]: async (request) =>
+      responseOf(
+        await topics.page({
+          ...pageOf(request),
+          withSystem: request.boolean('withSystem'),
+          visible: senders.reported(request),
+        }),
+      ),
+    [RequestCode.TERN_REPORT_GROUPS]: async (request) => {
+      const group = request.optionalText('group') || undefined
+      // `Get` on a group includes the names of its topics
+      const visible = group === undefined ? senders.reported(request) : undefined
+      return responseOf(await groups.page({ ...pageOf(request), group, detail: detailOf(request), visible }))
+    },
+    [RequestCode.TERN_COUNT_PARKED]: async () => ({ extFields: { count: String(await parked.read()) } }),
+  }
+}
+
+function pageOf(request: Request): { topic: string | undefined; seq: number } {
+  return { topic: request.optionalText('topic') || undefined, seq: request.optionalInteger('seq', 0) }
+}
+
+function detailOf(request: Request): ReportDetail {
+  const text = request.optionalText('detail') ?? 'ages'
+  const detail = reportDetails.find((each) => each === text)
+  if (detail) return detail
+  throw new MqError('invalidParameter', `detail must be one of ${reportDetails.join(', ')}`)
+}
+
+function responseOf({ body, nextSeq }: ReportPage): Response {
+  if (body.length > BODY_BYTES_MAX)
+    throw tooLarge({ entries: 'queues', advice: 'ask for one topic at a time' })
+  return { body, ...(nextSeq !== undefined && { extFields: { nextSeq: String(nextSeq) } }) }
+}

@@ -1,0 +1,21 @@
+import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../../auth/requests/rights.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { TierChecks } from '../../../../broker/admin/reports/tier-checks.ts'
+import { encodeTierCheck } from '../../../../protocol/body/tier-reports.ts'
+import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+
+export const tierRequests = {
+  TERN_CHECK_TIER: asQuery(onCluster('Get'), { atMember: 'own' }),
+} satisfies Declarations
+
+/** TERN_CHECK_TIER (docs/protocol/requests.md#administration). */
+export function tierHandlers(broker: Broker): HandlerFamily {
+  const checks = new TierChecks(broker)
+  return {
+    [RequestCode.TERN_CHECK_TIER]: async (request) => ({
+      body: encodeTierCheck(await checks.check(request.optionalBoolean('readOnly', false))),
+    }),
+  }
+}

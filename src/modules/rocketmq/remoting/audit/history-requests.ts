@@ -1,0 +1,47 @@
+import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../../auth/requests/rights.ts'
+import { MqError } from '../../../../base/errors.ts'
+import type { AuditLog } from '../../../../broker/tables/audit/audit-log.ts'
+import type { LeaderHistory } from '../../../../broker/tables/audit/leader-history.ts'
+import { AUDIT_PARTS, encodeAuditPage } from '../../../../protocol/body/audit-entries.ts'
+import { encodeLeaderChanges } from '../../../../protocol/body/leader-changes.ts'
+import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { Senders } from '../guard/senders.ts'
+import { withoutKeys } from './entry-texts.ts'
+
+export const historyRequests = {
+  TERN_GET_AUDIT_LOG: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_GET_LEADER_CHANGES: asQuery(onCluster('Get'), { atMember: 'own' }),
+} satisfies Declarations
+
+/** TERN_GET_AUDIT_LOG (docs/protocol/requests.md#administration). */
+export function auditLogHandlers(auditLog: Pick<AuditLog, 'page'>, senders: Senders): HandlerFamily {
+  return {
+    [RequestCode.TERN_GET_AUDIT_LOG]: async (request) => {
+      const part = AUDIT_PARTS.find((each) => each === request.text('part'))
+      if (!part) throw new MqError('invalidParameter', `part must be one of ${AUDIT_PARTS.join(', ')}`)
+      const isReadable = senders.readable(request)
+      const page = await auditLog.page({
+        shownOf: (entry) => withoutKeys(entry, isReadable),
+        part,
+        countMax: request.integer('max'),
+        cursor: request.optionalText('cursor'),
+        user: request.optionalText('user'),
+        request: request.optionalText('request'),
+        grep: request.optionalText('grep'),
+        fromMs: request.optionalInteger('fromMs', undefined),
+        toMs: request.optionalInteger('toMs', undefined),
+      })
+      return { body: encodeAuditPage(page) }
+    },
+  }
+}
+
+export function leaderHistoryHandlers(history: LeaderHistory): HandlerFamily {
+  return {
+    [RequestCode.TERN_GET_LEADER_CHANGES]: async () => ({
+      body: encodeLeaderChanges(await history.changes()),
+    }),
+  }
+}

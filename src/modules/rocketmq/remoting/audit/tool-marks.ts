@@ -1,0 +1,38 @@
+// How the sends and pulls of mqadmin differ from those of applications. This runs for each message.
+
+import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
+import { SystemGroup } from '../../../../protocol/model/names.ts'
+import { sendFields } from '../send/send-fields.ts'
+
+const TOOLS_CONSUMER = Buffer.from(SystemGroup.TOOLS_CONSUMER)
+
+/** Producer groups of `queryMsgById -s` and `sendMsgStatus`. */
+const RESENDER = Buffer.from('ReSendMsgById')
+const STATUS_SENDER = Buffer.from('PID_SMSC')
+
+/** `sendMessage`, `checkMsgSendRT` and `clusterRT` use the present time as their group. */
+const TIME_DIGITS = 13
+
+export function isSendOfTool(header: HeaderScan): boolean {
+  const { letter, name } = sendFields.producerGroup
+  const short = header.letter(letter)
+  const index = short >= 0 ? short : header.find(name)
+  if (index < 0) return false
+  const at = header.valueAt(index)
+  const length = header.valueEnd(index) - at
+  if (length === STATUS_SENDER.length) return header.valueEquals(index, STATUS_SENDER)
+  return length === TIME_DIGITS && (isTime(header.buffer, at) || header.valueEquals(index, RESENDER))
+}
+
+export function isPullOfTool(header: HeaderScan): boolean {
+  const index = header.find('consumerGroup')
+  return index >= 0 && header.valueEquals(index, TOOLS_CONSUMER)
+}
+
+function isTime(buffer: Buffer, from: number): boolean {
+  for (let at = from; at < from + TIME_DIGITS; at++) {
+    const byte = buffer[at] as number
+    if (byte < 48 || byte > 57) return false
+  }
+  return true
+}

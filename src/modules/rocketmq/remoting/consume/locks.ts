@@ -1,0 +1,73 @@
+import { lockAccesses } from '../guard/body-rights.ts'
+import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { forPartsInSteps } from '../../../../base/steps.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { checkClientId } from '../../../../broker/topics/clients/client-registry.ts'
+import { lockedQueuesJson, readingLockBatch } from '../../../../protocol/body/lock-batch.ts'
+import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { writeInSteps } from '../../../../protocol/json/sliced-json.ts'
+import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
+import { inSteps } from '../in-steps.ts'
+
+export const lockRequests = {
+  LOCK_BATCH_MQ: asQuery({ ofBody: lockAccesses }),
+  UNLOCK_BATCH_MQ: asQuery({ ofBody: lockAccesses }),
+} satisfies Declarations
+
+/**
+ * Requests that lock and unlock queues for ordered consumers (docs/protocol/semantics.md#order).
+ */
+export function lockHandlers(broker: Broker): HandlerFamily {
+  return {
+    [RequestCode.LOCK_BATCH_MQ]: inSteps(broker, function* ({ body, peer }) {
+      const { consumerGroup, clientId, queues } = yield* readingLockBatch(body)
+      // clients may lock queues before their first heartbeat to this broker
+      broker.claims.claim(consumerGroup)
+      checkClientId(clientId)
+      const locked: MessageQueue[] = []
+      yield* forPartsInSteps(queues, (part) => {
+        const physical = physicalQueues(broker, part)
+        // locks of non-existing queues would allow clients to fill the memory
+        const existing = [...physical.keys()].filter((queue) => isThere(broker, queue))
+        const nowMs = broker.host.clock.nowMs()
+        for (const queue of broker.locks.lock(consumerGroup, clientId, existing, nowMs, peer.id))
+          locked.push(physical.get(queue) ?? queue)
+      })
+      return { body: Buffer.concat(yield* writeInSteps(lockedQueuesJson(locked), {})) }
+    }),
+    [RequestCode.UNLOCK_BATCH_MQ]: inSteps(broker, function* ({ body }) {
+      const { consumerGroup, clientId, queues } = yield* readingLockBatch(body)
+      yield* forPartsInSteps(queues, (part) =>
+        broker.locks.unlock(consumerGroup, clientId, [...physicalQueues(broker, part).keys()]),
+      )
+      return {}
+    }),
+  }
+}
+
+/**
+ * Returns the queues of a request by the physical queues that carry their locks. Leaves out the queues of
+ * static topics that this broker does not lead.
+ */
+function physicalQueues(
+  { mappings }: Broker,
+  queues: readonly MessageQueue[],
+): Map<MessageQueue, MessageQueue> {
+  const physical = new Map<MessageQueue, MessageQueue>()
+  for (const queue of queues) {
+    const topic = mappings.get(queue.topic)
+    const led = topic?.find(queue.queueId)
+    if (!topic || led) physical.set(led ? { ...queue, ...led.physical } : queue, queue)
+  }
+  return physical
+}
+
+function isThere({ topics }: Broker, { topic, queueId }: MessageQueue): boolean {
+  const known = topics.get(topic)
+  return (
+    known !== undefined &&
+    queueId >= 0 &&
+    queueId < Math.max(known.readQueueNums, known.config.writeQueueNums)
+  )
+}

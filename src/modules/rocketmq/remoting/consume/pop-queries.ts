@@ -1,0 +1,53 @@
+import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { onCluster, onConsumed, READS } from '../../../../auth/requests/rights.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { GroupQueue } from '../../model/pop/pop-order.ts'
+import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
+import type { Senders } from '../guard/senders.ts'
+
+export const popQueryRequests = {
+  PEEK_MESSAGE: asQuery(onConsumed('Sub'), { audit: 'reads', atSlave: 'write' }),
+  POLLING_INFO: asQuery(onConsumed(...READS)),
+  // mqadmin exportPopRecord: changes the storage format for all groups
+  POP_ROLLBACK: asChange(onCluster('Update')),
+} satisfies Declarations
+
+/**
+ * Requests of tools and gateways about messages to pop, which take none
+ * (docs/protocol/requests.md#queries-about-pops).
+ */
+export function popQueryHandlers({ popRequests, pops }: Broker, senders: Senders): HandlerFamily {
+  return {
+    [RequestCode.PEEK_MESSAGE]: async (request) => {
+      const result = await pops.peek(
+        { ...queueOf(request), countMax: request.integer('maxMsgNums') },
+        senders.callerOf(request),
+      )
+      const isFound = result.count > 0
+      return {
+        code: isFound ? ResponseCode.SUCCESS : ResponseCode.PULL_NOT_FOUND,
+        remark: isFound ? 'FOUND' : 'NO_MESSAGE_IN_QUEUE',
+        extFields: { popTime: '0', invisibleTime: '0', reviveQid: '0', restNum: String(result.restCount) },
+        ...(isFound && { body: Buffer.concat(result.bodies) }),
+      }
+    },
+    [RequestCode.POLLING_INFO]: (request) => {
+      const queue = queueOf(request)
+      pops.popper.check(queue)
+      return { extFields: { pollingNum: String(popRequests.countOf(queue)) } }
+    },
+    // in RocketMQ, this moves check points from another storage format to the revive log, which
+    // TernMQ always uses
+    [RequestCode.POP_ROLLBACK]: () => ({}),
+  }
+}
+
+function queueOf(request: Request): GroupQueue {
+  return {
+    group: request.text('consumerGroup'),
+    topic: request.text('topic'),
+    queueId: request.integer('queueId'),
+  }
+}

@@ -1,0 +1,19 @@
+import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
+import { PropertyName } from '../../../protocol/message/message-properties.ts'
+import type { Dialect } from '../../../protocol/model/dialect.ts'
+
+/** RocketMQ's remoting clients use names and messages as they are stored. */
+export const rocketmqDialect: Dialect = {
+  name: 'rocketmq',
+  title: 'RocketMQ',
+  isAlwaysServed: true,
+  // SelectMessageQueueByHash
+  partitioner: {
+    hashOf({ properties }) {
+      const key = properties.get(PropertyName.SHARDING_KEY)
+      return key === undefined ? undefined : javaHashCode(key)
+    },
+    queueOf: (hash, queueCount) => Math.abs(hash % queueCount),
+  },
+  topicSettings: { prefix: 'attributes', of: ({ attributes }) => attributes },
+}

@@ -1,0 +1,159 @@
+import type { AccessControl } from '../../../../access/access-control.ts'
+import { Caller, type CallerSource } from '../../../../access/caller.ts'
+import type { Principal } from '../../../../auth/authority.ts'
+import type { Access } from '../../../../auth/policy.ts'
+import type { DeclarationOf } from '../../../../auth/requests/declaration.ts'
+import type { BodyRight, RightsRequest } from '../../../../auth/requests/rights.ts'
+import type { Resource } from '../../../../auth/resource.ts'
+import { SMALL_BODY_BYTES } from '../../../../base/long-requests.ts'
+import { forEachInSteps, runToEnd, type Steps } from '../../../../base/steps.ts'
+import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
+import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
+import { ACCESS_KEY, LOGIN_CHECK } from '../../../../protocol/frame/signature.ts'
+import { SignatureCheck } from '../../../../protocol/frame/signature-check.ts'
+import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
+import type { BodyCheck, Guard } from '../../../../remoting/request-dispatcher.ts'
+import type { SourcePeer, Sources } from './sources.ts'
+
+/** Maximum length of an access key. */
+const ACCESS_KEY_LENGTH_MAX = 256
+
+type GuardedConnection = Pick<RemotingConnection, 'address'> & SourcePeer
+
+/** The caller of a connection, until the connection states another origin. */
+interface KnownCaller {
+  readonly origin: GuardedConnection['origin']
+  /** Has the code of the present request. */
+  readonly source: Omit<CallerSource, 'code'> & { code: number }
+  readonly caller: Caller
+}
+
+/** Dependencies of the guard. */
+export interface RequestGuardParts {
+  readonly access: AccessControl
+  readonly declarationOf: DeclarationOf
+  readonly sources: Sources
+  readonly clusterName: string
+  /**
+   * Returns the original topic of the record at an offset of the log. Undefined if there is none,
+   * or no log.
+   */
+  readonly topicOfRecord: (physicalOffset: number) => string | undefined
+  /** Whether the record at an offset is a copy that policies hide. Default: none is, as at a NameServer. */
+  readonly isHidden?: (permit: ReadPermit, physicalOffset: number) => boolean
+  /** Whether a topic or group exists. Default: none does, as at a NameServer. */
+  readonly exists?: (resource: Resource) => boolean
+}
+
+/**
+ * Checks that each request has a valid signature, and that its user has the right declared for its
+ * request code, from the address that the connection acts for.
+ */
+export class RequestGuard implements Guard {
+  readonly #parts: RequestGuardParts
+  readonly #callers = new WeakMap<GuardedConnection, KnownCaller>()
+  readonly #signatures = new SignatureCheck()
+  /** The present request. */
+  #header: HeaderScan | undefined
+  readonly #request: RightsRequest
+
+  constructor(parts: RequestGuardParts) {
+    this.#parts = parts
+    const { clusterName, topicOfRecord } = parts
+    this.#request = { field: (name) => this.#header?.optionalText(name), topicOfRecord, clusterName }
+  }
+
+  /**
+   * @returns the remaining checks, if they depend on a large body
+   * @throws MqError noPermission, or errors of the codec if the right depends on a body that cannot
+   *   be decoded
+   */
+  check(
+    connection: GuardedConnection,
+    header: HeaderScan,
+    bodyAt: number,
+    bodyEnd: number,
+  ): BodyCheck | undefined {
+    const { code } = header
+    const { caller, source } = this.#callerOf(connection)
+    source.code = code
+    // each request of a connection can have another user
+    const signer = this.#signerOf(caller, header, bodyAt, bodyEnd)
+    caller.logIn(signer)
+    const declaration = this.#parts.declarationOf(code)
+    if (declaration?.needsSuper && !signer.isSuper)
+      throw caller.deny(`User:${caller.user} is not a super user, so it cannot send request ${code}`)
+    const right = declaration?.right
+    if (typeof right === 'object') {
+      const check = this.#bodyCheck(caller, right)
+      if (bodyEnd - bodyAt > SMALL_BODY_BYTES) {
+        // later requests must not change the user of this check
+        this.#callers.delete(connection)
+        return check
+      }
+      runToEnd(check(header.buffer.subarray(bodyAt, bodyEnd)))
+      return undefined
+    }
+    this.#header = header
+    const request = this.#request
+    const accesses = right?.(request)
+    if (!accesses) throw caller.deny(`${caller.user} has no right to request ${code}`)
+    this.#require(caller, accesses)
+    if (declaration?.actsAs) this.#checkActsAs(caller, header.optionalText(declaration.actsAs))
+    const offset = declaration?.readsRecord?.(request) ?? -1
+    if (offset >= 0 && this.#parts.isHidden?.(caller, offset))
+      throw caller.deny(
+        `User:${caller.user} has no permission to read the original of the message at offset ${offset}`,
+      )
+    return undefined
+  }
+
+  #checkActsAs(caller: Caller, user = ''): void {
+    const { authority } = this.#parts.access
+    if (authority?.principal(user)?.isSuper && !authority.principal(caller.user ?? '')?.isSuper)
+      throw caller.deny(`User:${caller.user} is not a super user, so it cannot act for one`)
+  }
+
+  #bodyCheck(caller: Caller, right: BodyRight): BodyCheck {
+    return (body) => this.#requiring(caller, right.ofBody(body))
+  }
+
+  *#requiring(caller: Caller, reading: Steps<readonly Access[]>): Steps {
+    yield* forEachInSteps(yield* reading, (access) => this.#require(caller, [access]))
+  }
+
+  /** RocketMQ's requests that create a topic or group also update it. `Create` must not defeat a Deny of that. */
+  #require(caller: Caller, accesses: readonly Access[]): void {
+    caller.require(accesses)
+    for (const { anyOf, resource } of accesses) {
+      if (anyOf[0] !== 'Create' || resource.type === 'Cluster' || !this.#parts.exists?.(resource)) continue
+      const update: Access = { resource, anyOf: ['Update'] }
+      if (caller.isDenied(update)) caller.require([update])
+    }
+  }
+
+  #callerOf(connection: GuardedConnection): KnownCaller {
+    const { origin } = connection
+    const known = this.#callers.get(connection)
+    if (known && known.origin === origin) return known
+    const { claimed, ip } = this.#parts.sources.of(connection)
+    const source = { address: connection.address, ip, claimed, code: 0 }
+    const created = { origin, source, caller: new Caller(this.#parts.access, source) }
+    this.#callers.set(connection, created)
+    return created
+  }
+
+  #signerOf(caller: Caller, header: HeaderScan, bodyAt: number, bodyEnd: number): Principal {
+    const accessKey = header.optionalText(ACCESS_KEY)
+    if (accessKey === undefined || accessKey.length > ACCESS_KEY_LENGTH_MAX)
+      throw caller.deny('the request is not signed')
+    const principal = this.#parts.access.authority?.principal(accessKey)
+    const verdict = this.#signatures.verdict(header, bodyAt, bodyEnd, principal?.secret ?? '')
+    if (verdict === 'ambiguous') throw caller.deny('a field is duplicated or escaped')
+    // the response does not reveal whether the access key exists
+    if (!principal || verdict !== 'right') throw caller.deny('check signature failed')
+    if (principal.isInner && header.optionalText(LOGIN_CHECK) !== undefined)
+      throw caller.deny('the inner credentials cannot log in')
+    return principal
+  }
+}

@@ -1,0 +1,37 @@
+import { asRecovery, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../../auth/requests/rights.ts'
+import type { MemberChanges } from '../../../../cluster/cluster.ts'
+import { decodeRecoveryOrder } from '../../../../protocol/body/recovery-order.ts'
+import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+
+export const memberRequests = {
+  TERN_TRANSFER_LEADER: asRecovery(onCluster('Update')),
+  TERN_REMOVE_MEMBER: asRecovery(onCluster('Update')),
+  TERN_RECOVER_GROUP: asRecovery(onCluster('Update'), { atMember: 'own' }),
+} satisfies Declarations
+
+/** @param check throws if the sender of a request may not change the group */
+export function memberHandlers(changes: MemberChanges, check: (request: Request) => void): HandlerFamily {
+  return {
+    [RequestCode.TERN_TRANSFER_LEADER]: (request) => {
+      check(request)
+      changes.transfer(request.text('name'))
+      return {}
+    },
+    [RequestCode.TERN_RECOVER_GROUP]: (request) => {
+      check(request)
+      changes.recover(decodeRecoveryOrder(request.body))
+      return {}
+    },
+    [RequestCode.TERN_REBUILD_SLAVE]: (request) => {
+      check(request)
+      return { body: Buffer.from(JSON.stringify({ isDone: true, notes: changes.rebuild() })) }
+    },
+    [RequestCode.TERN_REMOVE_MEMBER]: (request) => {
+      check(request)
+      changes.remove(request.text('name'))
+      return {}
+    },
+  }
+}

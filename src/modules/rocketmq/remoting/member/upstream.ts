@@ -1,0 +1,71 @@
+import { FrameReader } from '../../../../protocol/frame/frame.ts'
+import { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
+import { CLIENT_LIMITS } from '../../../../remoting/remoting-connection.ts'
+import { PeerConnection } from '../../../../transport/peer-connection.ts'
+import type { PeerLink } from '../../../../transport/peer-link.ts'
+
+const scan = new HeaderScan()
+
+/** The connection on which a member passes the frames of one client to the leader, unchanged. */
+export class Upstream extends PeerConnection {
+  readonly #reader = new FrameReader(CLIENT_LIMITS.frameLengthMax, CLIENT_LIMITS.headerBytesMax, this.input)
+  readonly #client: PeerConnection
+  #waitsForClient = false
+  readonly #onFrame: (header: HeaderScan, frame: Buffer) => void
+
+  /** @param onFrame called for each frame of the leader, which is valid during the call */
+  constructor(link: PeerLink, client: PeerConnection, onFrame: (header: HeaderScan, frame: Buffer) => void) {
+    super(link)
+    this.#client = client
+    this.#onFrame = onFrame
+    this.start()
+  }
+
+  send(frame: Buffer): void {
+    this.output.append(frame)
+    this.markDirty()
+  }
+
+  /** Backpressure: input goes to the client, so reading pauses while the client does not read. */
+  override isBackedUp(bytesMax?: number): boolean {
+    if (this.#client.isClosed || !this.#client.isBackedUp(bytesMax)) return false
+    if (!this.#waitsForClient) this.#client.whenWritten(this.#clientHasRead)
+    this.#waitsForClient = true
+    return true
+  }
+
+  /** The leader is not stalled if it lets a large request wait for its own memory. */
+  protected override waitsForPeer(): boolean {
+    return false
+  }
+
+  readonly #clientHasRead = (): void => {
+    this.#waitsForClient = false
+    this.wake()
+  }
+
+  protected override get restBytes(): number {
+    return this.#reader.restBytes
+  }
+
+  protected override received(chunk: Buffer): void {
+    this.#reader.push(chunk)
+  }
+
+  protected override keepRest(): void {
+    this.#reader.hold()
+  }
+
+  protected override dropRest(): void {
+    this.#reader.clear()
+  }
+
+  protected override handleNext(): boolean {
+    const reader = this.#reader
+    if (!reader.next()) return false
+    scan.read(reader.buffer, reader.headerAt, reader.headerEnd, reader.serializeType)
+    this.countRequest(reader.bodyEnd - reader.headerAt)
+    this.#onFrame(scan, reader.frame)
+    return true
+  }
+}

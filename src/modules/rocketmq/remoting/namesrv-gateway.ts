@@ -1,0 +1,118 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Endpoint, Host } from '../../../base/host.ts'
+import type { Turn } from '../../../base/turn.ts'
+import type { NameServer } from '../../../nameserver/name-server.ts'
+import { NAMESRV_WAITS } from '../../../protocol/catalogue/status.ts'
+import type { HandlerFamily } from '../../../protocol/frame/request.ts'
+import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
+import { RemotingServer } from '../../../remoting/remoting-server.ts'
+import type { Guard, RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
+import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
+import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
+import { IsolatedNamesrv } from './isolated-namesrv.ts'
+
+/** A NameServer has no messages. */
+const topicOfRecord = (): undefined => undefined
+
+interface Parts {
+  readonly host: Host
+  readonly turn: Turn
+  /** Shared by all listeners of the process. */
+  readonly budget: ConnectionBudget
+  readonly clusterName: string
+  readonly guard: GuardParts
+  /** While it waits, only the inner user is served. */
+  readonly users?: { readonly isWaiting: boolean }
+}
+
+/** Serves a NameServer on a socket. */
+export class NamesrvGateway {
+  readonly nameServer: NameServer
+  readonly #dispatcher: RequestDispatcher
+  readonly #server: RemotingServer
+  readonly #isolated: IsolatedNamesrv
+
+  constructor(nameServer: NameServer, parts: Parts) {
+    const { guard, host, turn, budget, clusterName } = parts
+    this.nameServer = nameServer
+    const { clock, net, log } = host
+    const dispatcher = new GuardedDispatcher({ ...guard, clusterName, topicOfRecord })
+    this.#dispatcher = dispatcher
+    dispatcher.guard &&= behindGate(dispatcher.guard, parts)
+    dispatcher.add(
+      nameServer.handlers(
+        async (peerId, question, timeoutMs) => {
+          const connection = this.#server.connections.get(peerId)
+          if (!connection) throw new MqError('connectionLost', `connection ${peerId} is closed`)
+          return connection.invoke(question, timeoutMs)
+        },
+        (request) => dispatcher.senders.listed(request)?.hasTopic,
+      ),
+    )
+    this.#isolated = new IsolatedNamesrv(
+      clock,
+      () => nameServer.isIsolated,
+      () => this.#server.connections.values(),
+    )
+    this.#server = new RemotingServer({
+      clock,
+      net,
+      log,
+      turn,
+      dispatcher: {
+        dispatch: (connection, header, bodyAt, bodyEnd) => {
+          this.#isolated.note(connection, header)
+          dispatcher.dispatch(connection, header, bodyAt, bodyEnd)
+        },
+      },
+      budget,
+      onClosed: ({ id }) => nameServer.connectionClosed(id),
+    })
+  }
+
+  /** Request codes that have a handler. */
+  get codes(): number[] {
+    return this.#dispatcher.codes
+  }
+
+  /**
+   * Adds handlers for more request codes.
+   * @throws MqError internal if a code already has a handler
+   */
+  add(family: HandlerFamily): void {
+    this.#dispatcher.add(family)
+  }
+
+  /**
+   * Starts to listen.
+   * @returns the address with the actual port
+   * @throws MqError portTaken
+   */
+  listen(at: Endpoint): Promise<Endpoint> {
+    return this.#server.listen(at)
+  }
+
+  async close(): Promise<void> {
+    this.#isolated.stop()
+    await this.#server.close()
+    await this.nameServer.stop()
+  }
+}
+
+function behindGate(next: Guard, { guard, host, users }: Parts): Guard {
+  return {
+    check(connection, header, bodyAt, bodyEnd) {
+      if (
+        !users?.isWaiting ||
+        guard.access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')?.isInner
+      )
+        return next.check(connection, header, bodyAt, bodyEnd)
+      // RocketMQ's clients change their NameServer only when they lose the connection
+      host.clock.after(0, () => connection.end())
+      throw new MqError(
+        'busy',
+        `${NAMESRV_WAITS}. Start the brokers, or restart it with startWithoutCatalogue`,
+      )
+    },
+  }
+}

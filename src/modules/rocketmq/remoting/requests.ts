@@ -1,0 +1,133 @@
+import type { Declaration } from '../../../auth/requests/declaration.ts'
+import { MqError } from '../../../base/errors.ts'
+import { namesrvConfigRequests } from '../../../nameserver/config-handlers.ts'
+import { kvRequests } from '../../../nameserver/kv-handlers.ts'
+import { registrationRequests } from '../../../nameserver/routes/broker-handlers.ts'
+import { routeRequests } from '../../../nameserver/routes/route-handlers.ts'
+import { namesrvTopicRequests } from '../../../nameserver/routes/topic-handlers.ts'
+import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
+import { alertRequests } from './admin/alert-requests.ts'
+import { authAdminRequests } from '../../../security/requests/auth-admin.ts'
+import { brokerInfoRequests } from './admin/broker-info.ts'
+import { catalogueRequests } from './admin/catalogue-requests.ts'
+import { coldReadRequests } from './admin/cold-read-requests.ts'
+import { brokerConfigRequests } from './admin/config-requests.ts'
+import { groupRequests } from './admin/groups.ts'
+import { importRequests } from './admin/import-requests.ts'
+import { messageRequests } from './admin/messages.ts'
+import { pendingRequests } from './admin/pending-requests.ts'
+import { permissionTestRequests } from './admin/permission-test.ts'
+import { plainAclAdminRequests } from '../../../security/requests/plain-acl-admin.ts'
+import { progressRequests } from './admin/progress-requests.ts'
+import { protocolRequests } from './admin/protocol-requests.ts'
+import { reportRequests } from './admin/report-requests.ts'
+import { roleRequests } from './admin/role-requests.ts'
+import { tierRequests } from './admin/tier-requests.ts'
+import { topicRequests } from './admin/topics.ts'
+import { trendRequests } from './admin/trend-requests.ts'
+import { upgradeRequests } from './admin/upgrade-request.ts'
+import { historyRequests } from './audit/history-requests.ts'
+import { assignmentRequests } from './clients/assignments.ts'
+import { clientRequests } from './clients/clients.ts'
+import { connectionRequests } from './clients/connections.ts'
+import { peerRequests } from './clients/peer-requests.ts'
+import { relayRequests } from './clients/relay-requests.ts'
+import { ackRequests } from './consume/ack-requests.ts'
+import { lockRequests } from './consume/locks.ts'
+import { offsetRequests } from './consume/offsets.ts'
+import { popMessageRequests } from './consume/pop.ts'
+import { popPollingRequests } from './consume/pop-polling.ts'
+import { popQueryRequests } from './consume/pop-queries.ts'
+import { pullRequests } from './consume/pull.ts'
+import { retryRequests } from './consume/retry.ts'
+import { deviceRequests } from '../../mqtt/admin/requests/device-requests.ts'
+import { hostRequests } from '../../amqp/admin/requests/host-requests.ts'
+import { liteRequests } from './lite/lite-requests.ts'
+import { memberRequests } from './member/member-requests.ts'
+import { endTransactionRequests } from './send/end-transaction.ts'
+import { recallRequests } from './send/recall.ts'
+import { replyRequests } from './send/replies.ts'
+import { sendRequests } from './send/send.ts'
+import { sessionRequests } from '../../mqtt/admin/requests/session-requests.ts'
+import { unsupportedRequests } from './unsupported-requests.ts'
+
+/** The declarations of all files with handlers. A member of a Raft group needs them also while it has no broker. */
+const families = [
+  namesrvConfigRequests,
+  kvRequests,
+  registrationRequests,
+  routeRequests,
+  namesrvTopicRequests,
+  alertRequests,
+  tierRequests,
+  trendRequests,
+  authAdminRequests,
+  brokerInfoRequests,
+  catalogueRequests,
+  coldReadRequests,
+  brokerConfigRequests,
+  groupRequests,
+  deviceRequests,
+  sessionRequests,
+  hostRequests,
+  importRequests,
+  messageRequests,
+  pendingRequests,
+  permissionTestRequests,
+  plainAclAdminRequests,
+  progressRequests,
+  protocolRequests,
+  reportRequests,
+  roleRequests,
+  topicRequests,
+  upgradeRequests,
+  historyRequests,
+  assignmentRequests,
+  clientRequests,
+  connectionRequests,
+  peerRequests,
+  relayRequests,
+  ackRequests,
+  liteRequests,
+  lockRequests,
+  offsetRequests,
+  popPollingRequests,
+  popQueryRequests,
+  popMessageRequests,
+  pullRequests,
+  retryRequests,
+  memberRequests,
+  endTransactionRequests,
+  recallRequests,
+  replyRequests,
+  sendRequests,
+] as const
+
+type NamesOf<Family> = Family extends unknown ? keyof Family : never
+
+/** The type makes the compiler name each request code without a declaration. */
+const unsupported: Record<
+  Exclude<RequestCodeName, NamesOf<(typeof families)[number]>>,
+  Declaration
+> = unsupportedRequests
+
+const byCode = new Map<number, Declaration>()
+const supportedCodes = new Set<number>()
+for (const family of [...families, unsupported]) {
+  for (const [name, declaration] of Object.entries(family)) {
+    const code = RequestCode[name as RequestCodeName]
+    if (byCode.has(code)) throw new MqError('internal', `request ${name} has two declarations`)
+    byCode.set(code, declaration)
+    if (family !== unsupported) supportedCodes.add(code)
+  }
+}
+
+/** Undefined for a code that RocketMQ does not have. No user may send it. */
+export function declarationOf(code: number): Declaration | undefined {
+  return byCode.get(code)
+}
+
+/** Whether a file with handlers declares this request. */
+export function isSupported(code: number): boolean {
+  return supportedCodes.has(code)
+}

@@ -1,0 +1,26 @@
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import { hostBytes } from '../../../../protocol/message/message-codec.ts'
+import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
+import { SendResponses, type SendResponseWriter } from './send-responses.ts'
+
+/** State of a connection that the hot paths of this gateway need. */
+export class ConnectionState {
+  /** Address and port of the client in the format of records. */
+  readonly bornHost: Buffer
+  readonly responses: SendResponses
+  /** Topic of the last send, which is usually the topic of the next one as well. */
+  lastTopic: Topic | undefined
+
+  private constructor(connection: RemotingConnection, writer: SendResponseWriter) {
+    this.bornHost = hostBytes({ ip: connection.remote.host, port: connection.remote.port })
+    this.responses = new SendResponses(connection, writer)
+  }
+
+  static of(connection: RemotingConnection, writer: SendResponseWriter): ConnectionState {
+    const known = connection.attachment
+    if (known instanceof ConnectionState) return known
+    const peer = new ConnectionState(connection, writer)
+    connection.attachment = peer
+    return peer
+  }
+}

@@ -1,0 +1,81 @@
+import { asChange, asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { onCluster, toEndTransaction } from '../../../../auth/requests/rights.ts'
+import { MqError } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { EndRequest } from '../../model/transaction/half-messages.ts'
+import type { EndDone } from '../../model/transaction/transactions.ts'
+import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
+import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { parseOffsetMessageId } from '../../../../protocol/message/message-id.ts'
+import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
+import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
+import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
+
+export const endTransactionRequests = {
+  END_TRANSACTION: asTraffic(toEndTransaction, { atSlave: 'change' }),
+  RESUME_CHECK_HALF_MESSAGE: asChange(onCluster('Update')),
+} satisfies Declarations
+
+/** Requests of producers that end transactions (docs/protocol/requests.md#end-a-transaction). */
+export function endTransactionHandlers({ transactions }: Broker): Readonly<Record<number, FastHandler>> {
+  return {
+    [RequestCode.END_TRANSACTION]: (connection, header) => {
+      const { isOneway, opaque } = header
+      const end = endOf(header)
+      const done: EndDone = (error) => {
+        if (!isOneway)
+          connection.respond(opaque, error ? { code: responseCodeOf(error.kind), remark: error.message } : {})
+        connection.ended()
+      }
+      connection.began()
+      try {
+        // If the state is not known yet, the broker checks it again later. RocketMQ sends no
+        // response in this case, so that Go clients wait for one.
+        if (end) transactions.end(end, done)
+        else done(undefined)
+      } catch (error) {
+        connection.ended()
+        throw error
+      }
+    },
+  }
+}
+
+/** Requests of admins that resume the checks of parked transactions. */
+export function transactionHandlers({ transactions }: Broker): HandlerFamily {
+  return {
+    [RequestCode.RESUME_CHECK_HALF_MESSAGE]: (request) => {
+      const { offset } = parseOffsetMessageId(request.text('msgId'))
+      return responseAfter((done) => transactions.resume(offset, done))
+    },
+  }
+}
+
+/**
+ * Reads the end of a transaction. Undefined if the producer does not know the state yet.
+ * @throws MqError invalidParameter
+ */
+function endOf(header: HeaderScan): EndRequest | undefined {
+  const state = header.requiredInteger('commitOrRollback')
+  if (state === 0) return undefined
+  if (state !== MessageSysFlag.TRANSACTION_COMMIT && state !== MessageSysFlag.TRANSACTION_ROLLBACK)
+    throw new MqError('invalidParameter', `commitOrRollback must be 0, 8 or 12, got ${state}`)
+  return {
+    group: header.requiredText('producerGroup'),
+    physicalOffset: header.requiredInteger('commitLogOffset'),
+    queueOffset: header.requiredInteger('tranStateTableOffset'),
+    ending: state === MessageSysFlag.TRANSACTION_COMMIT ? 'COMMITTED' : 'ROLLED_BACK',
+    isFromCheck: header.optionalBoolean('fromTransactionCheck') ?? false,
+  }
+}
+
+/** Returns an empty response once the change is stored in the log. */
+function responseAfter(request: (done: EndDone) => void): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    request((error) => {
+      if (error) reject(error)
+      else resolve({})
+    })
+  })
+}

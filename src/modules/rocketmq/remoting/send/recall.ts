@@ -1,0 +1,26 @@
+import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
+import { onTopic } from '../../../../auth/requests/rights.ts'
+import { remoteOf } from '../../../../base/peer.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { hostBytes } from '../../../../protocol/message/message-codec.ts'
+
+export const recallRequests = {
+  RECALL_MESSAGE: asTraffic(onTopic('topic', 'Pub'), { atSlave: 'change' }),
+} satisfies Declarations
+
+/** Requests that cancel timer messages before they are due (docs/protocol/requests.md#recall). */
+export function recallHandlers(broker: Broker): HandlerFamily {
+  return {
+    [RequestCode.RECALL_MESSAGE]: async (request) => {
+      const msgId = await broker.recalls.recall({
+        topic: request.text('topic'),
+        handle: request.text('recallHandle'),
+        producerGroup: request.optionalText('producerGroup') ?? '',
+        bornHost: hostBytes(remoteOf(request.peer)),
+      })
+      return { extFields: { MSG_REGION: broker.settings.regionId, msgId } }
+    },
+  }
+}

@@ -1,0 +1,210 @@
+import { MqError, messageOf } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { Pull, PullRequest, PullStatus } from '../../model/pull/message-puller.ts'
+import type { PullResult } from '../../model/pull/pulls.ts'
+import type { LogicalOffsets } from '../../model/static-topics/logical-offsets.ts'
+import { type LedQueue, segmentAt } from '../../../../broker/topics/static/static-topic.ts'
+import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
+import { EMPTY_BODY } from '../../../../protocol/frame/remoting-command.ts'
+import type { Response } from '../../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
+import { recordsIn } from '../../../../protocol/message/record-scan.ts'
+import { PullSysFlag } from '../../../../protocol/message/sys-flag.ts'
+import { physicalOffset, type Segment } from '../../../../protocol/model/queue-mapping.ts'
+import { ExpressionType } from '../../../../protocol/model/subscription-data.ts'
+import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
+import { PullResponse, pullCodeOf } from '../reply/pull-response.ts'
+import { numberOf, type RemoteBrokers } from './remote-brokers.ts'
+import { logicalResponse, type SegmentRead } from './segment-read.ts'
+
+/** Delay of an empty response from an older segment. Clients pull again at once. */
+const EMPTY_DELAY_MS = 200
+
+const WITHOUT_MESSAGES = [
+  ResponseCode.PULL_NOT_FOUND,
+  ResponseCode.PULL_RETRY_IMMEDIATELY,
+  ResponseCode.PULL_OFFSET_MOVED,
+]
+
+/** A pull with its client. */
+export interface PullCall {
+  readonly request: PullRequest
+  readonly waitMs: number
+  readonly permit: ReadPermit | undefined
+  readonly connection: RemotingConnection
+  readonly opaque: number
+  /** Responds with the result, or with its error. */
+  readonly later: (result: Promise<Response>) => void
+}
+
+/** Pulls from static topics. Older segments are read at their brokers. */
+export class LogicalPulls {
+  readonly #broker: Broker
+  readonly #offsets: LogicalOffsets
+  readonly #others: RemoteBrokers
+
+  constructor(broker: Broker, offsets: LogicalOffsets, others: RemoteBrokers) {
+    this.#broker = broker
+    this.#offsets = offsets
+    this.#others = others
+  }
+
+  /** @throws MqError as `Pulls.pull` */
+  pull(led: LedQueue, call: PullCall): void {
+    const { offsets, puller, pulls, role } = this.#broker
+    const { connection, opaque, permit, request, waitMs } = call
+    const { queueId } = led.newest
+    if (led.isUnmoved) {
+      pulls.pull({ ...request, queueId }, waitMs, new PullResponse(connection, opaque, permit))
+      return
+    }
+    const segment = segmentAt(led, request.queueOffset)
+    // this broker decides whether the group may read, also for segments elsewhere
+    const checked = segment === led.newest ? undefined : puller.begin(partOf(request, led.newest))
+    if (checked && !role.isSlave && offsets.takeReset(request.group, led.topic, queueId) !== undefined) {
+      call.later(this.#afterReset(led, checked, request.queueOffset))
+      return
+    }
+    if (!role.isSlave && request.commitOffset >= 0) void this.#commit(led, request)
+    if (checked && segment.bname !== led.mapping.bname) call.later(this.#pullRemote(led, call, checked))
+    else this.#pullHere(led, call, segment)
+  }
+
+  /**
+   * Handles a pull from a physical queue, which other brokers and tools send. The queue ends behind its
+   * unconfirmed messages, so that no reader continues with the next segment before it has them.
+   * @throws MqError as `Pulls.pull`
+   */
+  pullPhysical(call: PullCall): void {
+    const { connection, opaque } = call
+    this.#read(call, (_, { fields, code, remark, body, ...offsets }) => {
+      const numbers = Object.entries(offsets).map(([name, value]) => [name, String(value)])
+      connection.respond(opaque, {
+        code,
+        remark,
+        body,
+        extFields: { ...fields, ...Object.fromEntries(numbers) },
+      })
+    })
+  }
+
+  #pullHere(led: LedQueue, call: PullCall, segment: Segment): void {
+    const { connection, opaque, request } = call
+    const isNewest = segment === led.newest
+    const part = { ...call, request: partOf(request, segment), waitMs: isNewest ? call.waitMs : 0 }
+    this.#read(part, (pull, read) => {
+      if (!isNewest) call.later(this.#fromOlder(led, request, read))
+      else if (read.remark === 'OFFSET_RESET') call.later(this.#afterReset(led, pull, request.queueOffset))
+      else connection.respond(opaque, logicalResponse(led, request.queueOffset, read))
+    })
+  }
+
+  #read(call: PullCall, onRead: (pull: Pull, read: SegmentRead) => void): void {
+    const { connection, opaque, permit, request, waitMs } = call
+    this.#broker.pulls.pull(request, waitMs, {
+      peer: connection,
+      permit,
+      pulled: (pull, status, result) => onRead(pull, readOf(pull, status, result)),
+      failed: (error) => new PullResponse(connection, opaque, permit).failed(error),
+    })
+  }
+
+  async #pullRemote(led: LedQueue, { permit, request }: PullCall, checked: Pull): Promise<Response> {
+    const { group, topic } = request
+    const segment = segmentAt(led, request.queueOffset)
+    // the client may have sent no heartbeat to the other broker
+    const known = request.hasSubscription ? undefined : this.#broker.clients.consumerGroup(group)
+    const subscription = known?.subscription(topic)
+    const fields = {
+      consumerGroup: group,
+      topic,
+      queueId: segment.queueId,
+      queueOffset: partOf(request, segment).queueOffset,
+      maxMsgNums: request.countMax,
+      maxMsgBytes: request.bytesMax,
+      sysFlag: PullSysFlag.SUBSCRIPTION,
+      commitOffset: 0,
+      suspendTimeoutMillis: 0,
+      subVersion: request.subVersion,
+      subscription: subscription?.subString ?? request.subscription ?? '',
+      expressionType: subscription?.expressionType ?? (request.expressionType || ExpressionType.TAG),
+    }
+    const response = await this.#others.ask(segment.bname, RequestCode.PULL_MESSAGE, fields, WITHOUT_MESSAGES)
+    // the other broker has seen only the credentials of this one
+    const refusal = permit?.consumeRefusal(request)
+    if (refusal) throw refusal
+    permit?.chargeRead([...recordsIn(response.body)].length, response.body.length)
+    return this.#fromOlder(led, request, {
+      code: response.code,
+      remark: response.remark ?? '',
+      nextBeginOffset: numberOf(response, 'nextBeginOffset'),
+      minOffset: numberOf(response, 'minOffset'),
+      maxOffset: numberOf(response, 'maxOffset'),
+      fields: fieldsOf(checked),
+      body: response.body,
+    })
+  }
+
+  async #fromOlder(led: LedQueue, request: PullRequest, read: SegmentRead): Promise<Response> {
+    const response = logicalResponse(led, request.queueOffset, read)
+    if (response.code === ResponseCode.PULL_NOT_FOUND)
+      await new Promise<void>((resolve) => this.#broker.host.clock.after(EMPTY_DELAY_MS, resolve))
+    return response
+  }
+
+  /** A reset by time moves a group in all segments. It continues in the first one with unread messages. */
+  async #afterReset(led: LedQueue, pull: Pull, asked: number): Promise<Response> {
+    const { offsets } = this.#broker
+    const { group } = pull.request
+    const { queueId } = led.newest
+    try {
+      const next = (await this.#offsets.committed(group, led)) ?? asked
+      const [min, max] = await Promise.all([this.#offsets.min(led), this.#offsets.max(led)])
+      const limits = { nextBeginOffset: String(next), minOffset: String(min), maxOffset: String(max) }
+      const code = next === asked ? ResponseCode.PULL_RETRY_IMMEDIATELY : ResponseCode.PULL_OFFSET_MOVED
+      return { code, remark: 'OFFSET_RESET', extFields: { ...fieldsOf(pull), ...limits } }
+    } catch (error) {
+      // the next pull must get the reset
+      const reset = pull.offsets.get(queueId)
+      if (reset !== undefined) offsets.reset(group, led.topic, queueId, reset)
+      throw error
+    }
+  }
+
+  /** As for other topics, a commit that is refused does not fail its pull. */
+  async #commit(led: LedQueue, { commitOffset, connectionId, group }: PullRequest): Promise<void> {
+    try {
+      await this.#offsets.commit(connectionId, group, led, commitOffset)
+    } catch (error) {
+      const fields = { group, topic: led.topic, queueId: led.id, error: messageOf(error) }
+      const level = error instanceof MqError ? 'debug' : 'error'
+      this.#broker.host.log[level](fields, 'could not commit the offset of a pull')
+    }
+  }
+}
+
+/** The pull from the physical queue of a segment. It commits nothing. */
+function partOf(request: PullRequest, segment: Segment): PullRequest {
+  const offset = segment.logicOffset < 0 ? 0 : physicalOffset(segment, request.queueOffset)
+  const queueOffset = Math.max(offset, segment.startOffset)
+  return { ...request, queueId: segment.queueId, queueOffset, commitOffset: -1 }
+}
+
+function readOf(pull: Pull, status: PullStatus, result: PullResult): SegmentRead {
+  const { minOffset, nextBeginOffset, slices } = result
+  const body = status === 'FOUND' ? Buffer.allocUnsafe(slices.bytes) : EMPTY_BODY
+  if (status === 'FOUND') slices.copyTo(body, 0)
+  const code = pullCodeOf(status, pull.request.queueOffset)
+  // a slave may lack the end of the queue
+  const maxOffset = Math.max(pull.queue.nextOffset, status === 'NOT_COPIED' ? nextBeginOffset + 1 : 0)
+  return { code, remark: status, nextBeginOffset, minOffset, maxOffset, fields: fieldsOf(pull), body }
+}
+
+function fieldsOf({ group, nextBrokerId, topic }: Pull): Record<string, string> {
+  return {
+    suggestWhichBrokerId: String(nextBrokerId),
+    groupSysFlag: String(group.groupSysFlag),
+    topicSysFlag: String(topic.config.topicSysFlag),
+  }
+}

@@ -1,0 +1,57 @@
+import { asLocalChange, asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { forbidden, onCluster } from '../../../auth/requests/rights.ts'
+
+/**
+ * Requests without a handler. Their rights are checked and their attempts are audited before they are refused.
+ * Move a declaration away from here when its request gets a handler.
+ */
+export const unsupportedRequests = {
+  GET_TOPIC_CONFIG_LIST: asQuery(onCluster('Get', 'List')),
+  GET_TOPIC_NAME_LIST: asQuery(onCluster('Get', 'List')),
+  QUERY_BROKER_OFFSET: asQuery(onCluster('Get')),
+  GET_CLIENT_CONFIG: asQuery(onCluster('Get')),
+  WHO_CONSUME_THE_MESSAGE: asQuery(onCluster('Get')),
+  CHECK_ROCKSDB_CQ_WRITE_PROGRESS: asQuery(onCluster('Get')),
+  EXPORT_ROCKSDB_CONFIG_TO_JSON: asLocalChange(onCluster('Get')),
+  GET_BROKER_EPOCH_CACHE: asQuery(onCluster('Get')),
+  CONTROLLER_GET_REPLICA_INFO: asQuery(onCluster('Get')),
+  CONTROLLER_GET_METADATA_INFO: asQuery(onCluster('Get')),
+  CONTROLLER_GET_SYNC_STATE_DATA: asQuery(onCluster('Get')),
+  CONTROLLER_GET_NEXT_BROKER_ID: asQuery(onCluster('Get')),
+  GET_CONTROLLER_CONFIG: asQuery(onCluster('Get')),
+  // the connection handles it before the guard runs
+  TERN_STATE_ORIGIN: asQuery(forbidden),
+  TRIGGER_DELETE_FILES: asLocalChange(onCluster('Update')),
+  SUSPEND_CONSUMER: asLocalChange(onCluster('Update')),
+  RESUME_CONSUMER: asLocalChange(onCluster('Update')),
+  RESET_CONSUMER_OFFSET_IN_BROKER: asLocalChange(onCluster('Update')),
+  ADJUST_CONSUMER_THREAD_POOL: asLocalChange(onCluster('Update')),
+  REGISTER_FILTER_SERVER: asQuery(onCluster('Update')),
+  REGISTER_MESSAGE_FILTER_CLASS: asQuery(onCluster('Update')),
+  ADD_BROKER: asLocalChange(onCluster('Update')),
+  REMOVE_BROKER: asLocalChange(onCluster('Update')),
+  NOTIFY_MIN_BROKER_ID_CHANGE: asQuery(onCluster('Update')),
+  EXCHANGE_BROKER_HA_INFO: asQuery(onCluster('Update')),
+  RESET_MASTER_FLUSH_OFFSET: asLocalChange(onCluster('Update')),
+  NOTIFY_BROKER_ROLE_CHANGED: asQuery(onCluster('Update')),
+  CONTROLLER_ALTER_SYNC_STATE_SET: asQuery(onCluster('Update')),
+  CONTROLLER_ELECT_MASTER: asLocalChange(onCluster('Update')),
+  CONTROLLER_REGISTER_BROKER: asQuery(onCluster('Update')),
+  CONTROLLER_APPLY_BROKER_ID: asQuery(onCluster('Update')),
+  UPDATE_CONTROLLER_CONFIG: asLocalChange(onCluster('Update')),
+  CLEAN_BROKER_DATA: asLocalChange(onCluster('Update')),
+  SWITCH_TIMER_ENGINE: asLocalChange(onCluster('Update')),
+  ACK_LITE_MESSAGE: asTraffic(onCluster('Update'), { atSlave: 'own' }),
+  NOTIFY_UNSUBSCRIBE_LITE: asQuery(forbidden),
+  CHECK_TRANSACTION_STATE: asQuery(forbidden),
+  NOTIFY_CONSUMER_IDS_CHANGED: asQuery(forbidden),
+  RESET_CONSUMER_CLIENT_OFFSET: asQuery(forbidden),
+  GET_CONSUMER_STATUS_FROM_CLIENT: asQuery(forbidden),
+  RESET_CONSUMER_OFFSET_IN_CONSUMER: asQuery(forbidden),
+  PUSH_REPLY_MESSAGE_TO_CLIENT: asQuery(forbidden),
+  BROKER_CLOSE_CHANNEL_REQUEST: asQuery(forbidden),
+  CHECK_NOT_ACTIVE_BROKER_REQUEST: asQuery(forbidden),
+  GET_BROKER_LIVE_INFO_REQUEST: asQuery(forbidden),
+  GET_SYNC_STATE_DATA_REQUEST: asQuery(forbidden),
+  RAFT_BROKER_HEART_BEAT_EVENT_REQUEST: asQuery(forbidden),
+} satisfies Declarations

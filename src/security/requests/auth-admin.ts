@@ -1,0 +1,165 @@
+import { type AccountAdmin, checkMayChange } from '../../auth/account-admin.ts'
+import { subjectOf, usernameOf } from '../../auth/acl-table.ts'
+import { aclJson, decodeAcl, parsePolicyType } from '../../auth/policy.ts'
+import { asLocalChange, asQuery, type Declarations } from '../../auth/requests/declaration.ts'
+import { onCluster } from '../../auth/requests/rights.ts'
+import { parseResourcePattern } from '../../auth/resource.ts'
+import {
+  checkUsername,
+  decodeUserChange,
+  type User,
+  type UserChange,
+  userInfoJson,
+} from '../../auth/user.ts'
+import type { UserEdit } from '../../auth/user-directory.ts'
+import { deleteUser, type UserTables } from '../../auth/user-entries.ts'
+import { MqError } from '../../base/errors.ts'
+import { ignoredChange } from '../../protocol/frame/ignored-change.ts'
+import type { HandlerFamily, Request, Response } from '../../protocol/frame/request.ts'
+import { INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
+import { ACCESS_KEY } from '../../protocol/frame/signature.ts'
+import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
+import type { SecretReads } from './secret-reads.ts'
+
+/** Tables of users and policies that the requests manage. */
+export interface AuthAdminPort extends AccountAdmin {
+  readonly secretReads: SecretReads
+  /** Name of the super user that the broker creates at each start. */
+  readonly initialUser?: string | undefined
+  /** Whether this user, or each one, comes from a master or a catalogue: changes here would be lost. */
+  readonly isCopy: (username?: string) => boolean
+  /** The catalogues from which this server gets users. */
+  readonly clusterIds: () => readonly string[]
+  /** See `UserCopies.digest`. Undefined without `haSecret`. */
+  readonly digest: () => string | undefined
+}
+
+export const authAdminRequests = {
+  AUTH_CREATE_USER: asLocalChange(onCluster('Update')),
+  AUTH_UPDATE_USER: asLocalChange(onCluster('Update')),
+  AUTH_DELETE_USER: asLocalChange(onCluster('Update')),
+  AUTH_GET_USER: asQuery(onCluster('Get'), { audit: 'secrets' }),
+  AUTH_LIST_USER: asQuery(onCluster('Get', 'List')),
+  AUTH_CREATE_ACL: asLocalChange(onCluster('Update')),
+  AUTH_UPDATE_ACL: asLocalChange(onCluster('Update')),
+  AUTH_DELETE_ACL: asLocalChange(onCluster('Update')),
+  AUTH_GET_ACL: asQuery(onCluster('Get')),
+  AUTH_LIST_ACL: asQuery(onCluster('Get', 'List')),
+} satisfies Declarations
+
+/**
+ * Requests for ACL 2.0 users and policies, AUTH_CREATE_USER to AUTH_LIST_ACL
+ * (docs/protocol/requests.md#administration). Only `SecretReads` puts a password into a response (R25).
+ */
+export function authAdminHandlers(port: AuthAdminPort): HandlerFamily {
+  return { ...userHandlers(port), ...aclHandlers(port) }
+}
+
+/** RocketMQ's tools send a change to each broker. So in a catalogue, the edit must accept its own repetition. */
+function changeUser(port: AuthAdminPort, username: string, edit: UserEdit): Response | Promise<Response> {
+  if (port.isCopy(username)) return ignoredChange('users and permissions')
+  return port.directory.change([username], edit)?.then(() => ({})) ?? {}
+}
+
+function userHandlers(port: AuthAdminPort): HandlerFamily {
+  const { users, authority, directory } = port
+  const changeFor = (request: Request, change: UserChange, edit: UserEdit): Response | Promise<Response> => {
+    const by = request.optionalText(ACCESS_KEY) ?? ''
+    return changeUser(port, usernameField(request), (tables, username) => {
+      checkMayChange({ authority, users: tables.users }, { by, username }, change)
+      edit(tables, username)
+    })
+  }
+  return {
+    [RequestCode.AUTH_CREATE_USER]: (request) => {
+      const change = decodeUserChange(request.body)
+      return changeFor(request, change, (tables, username) => {
+        if (!(directory.isShared && isResultOf(change, tables.users.get(username))))
+          tables.users.create(username, change)
+      })
+    },
+    [RequestCode.AUTH_UPDATE_USER]: (request) => {
+      const change = decodeUserChange(request.body)
+      return changeFor(request, change, (tables, username) => tables.users.update(username, change))
+    },
+    [RequestCode.AUTH_DELETE_USER]: (request) => changeFor(request, {}, deleteUser),
+    [RequestCode.AUTH_GET_USER]: (request) => {
+      const user = users.get(usernameField(request))
+      if (!user) return {}
+      const reader = authority.principal(request.text(ACCESS_KEY))
+      return { body: fastJsonBytes(port.secretReads.userInfoFor(reader, user, request.peer.address)) }
+    },
+    [RequestCode.AUTH_LIST_USER]: (request) => {
+      const found = users.list(request.optionalText('filter'))
+      const initial = found.find(({ username }) => username === port.initialUser)
+      const [catalogues, usersDigest] = [port.clusterIds().join(), port.digest()]
+      const extFields = {
+        isCopy: String(port.isCopy()),
+        ...(catalogues && { catalogues }),
+        ...(usersDigest && { usersDigest }),
+        ...(initial && { [INITIAL_USER]: initial.username }),
+      }
+      return { extFields, ...(found.length > 0 && { body: fastJsonBytes(found.map(userInfoJson)) }) }
+    },
+  }
+}
+
+function isResultOf(
+  { password, userStatus = 'enable', userType = 'Normal' }: UserChange,
+  user?: User,
+): boolean {
+  return user?.userType === userType && user.userStatus === userStatus && user.password === password
+}
+
+function userOf({ users }: UserTables, subject: string): string {
+  const username = usernameOf(subject)
+  if (users.get(username)) return username
+  throw new MqError('noPermission', `the subject of ${subject.slice(0, 140)} is not exist`)
+}
+
+function aclHandlers(port: AuthAdminPort): HandlerFamily {
+  const { acls, directory } = port
+  const put = (request: Request): Response | Promise<Response> => {
+    const { policies, subject } = decodeAcl(request.body, request.optionalText('subject') ?? '')
+    return changeUser(port, usernameOf(subject), (tables) =>
+      tables.acls.put({ subject: subjectOf(userOf(tables, subject)), policies }),
+    )
+  }
+  return {
+    [RequestCode.AUTH_CREATE_ACL]: put,
+    [RequestCode.AUTH_UPDATE_ACL]: put,
+    [RequestCode.AUTH_DELETE_ACL]: (request) => {
+      const [subject, resource] = [request.text('subject'), request.optionalText('resource')]
+      const type = parsePolicyType(request.optionalText('policyType'))
+      return changeUser(port, usernameOf(subject), (tables) => {
+        const username = userOf(tables, subject)
+        const pattern = resource ? parseResourcePattern(resource) : undefined
+        if (!directory.isShared || tables.acls.get(username)) tables.acls.delete(username, type, pattern)
+      })
+    },
+    [RequestCode.AUTH_GET_ACL]: (request) => {
+      const username = userOf(port, request.text('subject'))
+      const policies = acls.get(username)
+      return policies ? { body: fastJsonBytes(aclJson({ subject: subjectOf(username), policies })) } : {}
+    },
+    [RequestCode.AUTH_LIST_ACL]: (request) => {
+      const found = acls.list(request.optionalText('subjectFilter'), request.optionalText('resourceFilter'))
+      return found.length > 0 ? { body: fastJsonBytes(found.map(aclJson)) } : {}
+    },
+  }
+}
+
+function usernameField(request: Request): string {
+  const username = request.text('username')
+  checkUsername(username)
+  return username
+}
+
+/** Handlers for these requests while authentication is off. All of them fail. */
+export function withoutAuthHandlers(): HandlerFamily {
+  const refuse = (): never => {
+    throw new MqError('notSupported', 'users and permissions are disabled (authenticationEnabled is off)')
+  }
+  const names = Object.keys(authAdminRequests) as (keyof typeof authAdminRequests)[]
+  return Object.fromEntries(names.map((name) => [RequestCode[name], refuse]))
+}

@@ -1,0 +1,19 @@
+import { type LogChecksums, SCAN_BYTES } from '../../checksums/log-checksums.ts'
+import type { CommitLog } from '../../commit-log/commit-log.ts'
+import type { ScrubCheck, ScrubStep } from './scrubber.ts'
+
+/** Reads the log, up to where it was durable when the check began. */
+export function logScrub(log: CommitLog, checksums: LogChecksums): ScrubCheck {
+  return {
+    name: 'log',
+    async *check(position = '0'): AsyncGenerator<ScrubStep> {
+      const { durableEnd } = log
+      for (let from = Math.max(Number(position), log.minOffset); from < durableEnd; ) {
+        const end = Math.min(from + SCAN_BYTES, durableEnd)
+        await checksums.scan(from, end)
+        yield { bytes: end - from, position: String(end) }
+        from = Math.max(end, log.minOffset)
+      }
+    },
+  }
+}
