@@ -5,7 +5,7 @@
 import { parseArgs } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { BrokerFixture } from '#ternmq/broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
 import { keyOf, type TrendBook } from '#ternmq/monitoring/trends/trend-book.ts'
 import { TrendRecorder } from '#ternmq/monitoring/trends/trend-recorder.ts'
 import { TRENDS_FOLDER, trendSettings } from '#ternmq/monitoring/trends/trend-settings.ts'
@@ -19,7 +19,7 @@ const { values: options } = parseArgs({ options: { busy: { type: 'string', defau
 setFlagsFromString('--expose-gc')
 const collect: () => void = runInNewContext('gc')
 
-const fixture = BrokerFixture.open({ settings: { autoCreatedGroupsMax: GROUPS } })
+const fixture = ModuleFixture.open({ settings: { autoCreatedGroupsMax: GROUPS } })
 const { broker, clock, host } = fixture
 const topics = Array.from({ length: TOPICS }, (_, index) => fixture.topic(`topic-${index}`, QUEUES))
 const groupOf = (index: number): string => `group-${index % GROUPS}`

@@ -6,12 +6,14 @@ import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
-import { type Offer, offerNamed } from '#ternmq/admin/calls/offers.ts'
+import type { Offer } from '#ternmq/admin/calls/offers.ts'
 import { mapTogether } from '#ternmq/admin/cluster/many-requests.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
+import { offeredTools } from '#ternmq/server/offers.ts'
+import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { expectCount, GrownServer, topicOf } from './growth/grown-server.ts'
 import { runProgram } from './peer/server-processes.ts'
 
@@ -93,6 +95,7 @@ async function run(client: Client, words: string, rowCount: number): Promise<voi
     client,
     user: undefined,
     dialects: DIALECTS,
+    modules: offeredTools,
     clock: new RealClock(),
     signal,
     reach: async () => undefined,

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
+import { writeCommandIndex } from './command-index.mjs'
 
 const STAMP = 'dist/.build'
 const PAGE_STAMP = 'dist/.build-page'
@@ -27,6 +28,7 @@ const settings = [
 /** Folders in dist/ that the bundlers write. */
 const bundled = ['page', 'program', 'entry-points', 'types']
 
+writeCommandIndex()
 const pageStamp = hashOf([...settings, 'scripts/bundle-page.mjs', ...filesIn('dashboard', /\.\w+$/)])
 const stamp = `${hashOf(settings)}\n${hashOf([...sourceFiles(), ...filesIn('engine', /\.wasm$/)])}\n${pageStamp}`
 const last = stampIn(STAMP)

@@ -27,17 +27,20 @@ export const commandsWhenNeeded = {
 }
 
 /**
- * Returns the plugin that leaves out what only a broker needs of each protocol: its service, and its features in
- * `state/`. Commands read the rest of `protocol.ts`, and would otherwise load most of the server.
+ * Returns the plugin that leaves out what only a broker needs: the service of each protocol, and all imports of a
+ * `module.ts` besides protocols and modules. Commands would otherwise load most of the server.
  * @param keepsFeatures whether the bundle needs the files of the features
  */
 export function withoutServices(keepsFeatures = false) {
-  const filter = keepsFeatures ? /^\.\/service\.js$/ : /^\.\/(service\.js$|state\/)/
+  const isLeftOut = (importer, path) =>
+    importer.endsWith('protocol.js')
+      ? path === './service.js'
+      : !keepsFeatures && !/\/(protocol|module)\.js$/.test(path)
   return {
     name: 'without-services',
     setup(build) {
-      build.onResolve({ filter }, ({ importer }) =>
-        /modules[\\/][\w\\/]+[\\/]protocol\.js$/.test(importer)
+      build.onResolve({ filter: /^\./ }, ({ importer, path }) =>
+        /modules[\\/][\w\\/]+[\\/](protocol|module)\.js$/.test(importer) && isLeftOut(importer, path)
           ? { path: 'nothing', namespace: 'left-out' }
           : undefined,
       )

@@ -13,13 +13,18 @@ const PARTS = {
   raft: 'dist/cluster/raft/running-member.js',
   tier: 'dist/server/system/tier-code.js',
   trends: 'dist/monitoring/trends/trend-code.js',
-  ...Object.fromEntries(
-    readdirSync('src/modules', { recursive: true })
-      .filter((path) => path.endsWith('gateway-code.ts'))
-      .map((path) => [path.split(sep).at(-2) === 'gateway' ? path.split(sep)[0] : path.split(sep).at(-2), `dist/modules/${path.slice(0, -3)}.js`]),
-  ),
-  management: 'dist/modules/amqp/amqp091/management/management-code.js',
+  ...Object.fromEntries(moduleParts()),
   dashboard: 'dist/server/dashboard/dashboard-code.js',
+}
+
+/** The parts of the modules. That of a gateway is named after its folder, or after a module that has only one. */
+function moduleParts() {
+  return readdirSync('src/modules', { recursive: true })
+    .filter((path) => /(gateway|management|metrics)-code\.ts$/.test(path))
+    .map((path) => {
+      const words = path.slice(0, -'-code.ts'.length).split(sep)
+      return [words.findLast((word) => word !== 'gateway'), `dist/modules/${path.slice(0, -3)}.js`]
+    })
 }
 
 /**

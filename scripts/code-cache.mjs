@@ -13,8 +13,8 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { realHost } from '../dist/base/host/real/real-host.js'
 import { ApiVersions } from '../dist/modules/kafka/gateway/api-versions.js'
-import { TestKafkaClient } from '../dist/modules/kafka/test-kit/test-client.js'
 import { Metadata } from '../dist/modules/kafka/gateway/topics/metadata.js'
+import { TestKafkaClient } from '../dist/modules/kafka/test-kit/test-client.js'
 import { codeCacheOf, loadBundledProgram } from '../dist/server/bundled-program.js'
 import { freePort } from '../dist/server/system/free-ports.js'
 
@@ -54,7 +54,7 @@ const runs = {
     keep(scripts.get('server'), new URL('server.cache', folder))
     await queryRoute(ports['grpc-server'])
     await describeTopic(ports['kafka-listen'])
-    for (const name of ['grpc', 'kafka', 'amqp', 'mqtt', 'stomp'])
+    for (const name of ['grpc', 'kafka', 'amqp091', 'mqtt', 'stomp'])
       keep(scripts.get(name), new URL(`${name}.cache`, folder))
     // not process.kill: on Windows that ends the process without its handlers
     process.emit('SIGTERM')

@@ -3,200 +3,61 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize, relative } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import type { Module } from '#ternmq/modules/contract/module.ts'
+import { modules } from '#ternmq/server/modules.ts'
 
-/**
- * The layers, lowest first, with the layers that each may import. CONTRIBUTING.md has the same
- * table.
- */
-const layers: Readonly<Record<string, readonly string[]>> = {
-  base: [],
-  protocol: ['base'],
-  transport: ['base'],
-  store: ['base', 'protocol'],
-  auth: ['base', 'protocol'],
-  nameserver: ['base', 'protocol', 'auth'],
-  remoting: ['base', 'protocol', 'transport'],
-  replication: ['base', 'protocol', 'transport', 'remoting', 'store'],
-  broker: ['base', 'protocol', 'store'],
-  access: ['base', 'protocol', 'transport', 'auth', 'broker'],
-  cluster: ['base', 'protocol', 'transport', 'store', 'auth', 'remoting', 'replication', 'broker', 'access'],
-  client: ['base', 'protocol', 'transport', 'remoting'],
-  'gateways/contract': ['base', 'protocol', 'transport', 'auth', 'broker', 'access', 'cluster'],
-  'gateways/rocketmq': [
-    'base',
-    'protocol',
-    'transport',
-    'remoting',
-    'auth',
-    'nameserver',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-  ],
-  'gateways/grpc': [
-    'base',
-    'protocol',
-    'transport',
-    'auth',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-  ],
-  'gateways/kafka': [
-    'base',
-    'protocol',
-    'transport',
-    'auth',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-  ],
-  'gateways/amqp': [
-    'base',
-    'protocol',
-    'transport',
-    'auth',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-    'gateways/jms',
-    'gateways/amqp10',
-  ],
-  'gateways/mqtt': [
-    'base',
-    'protocol',
-    'transport',
-    'auth',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-  ],
-  'gateways/jms': [
-    'base',
-    'protocol',
-    'transport',
-    'auth',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-  ],
-  'gateways/openwire': [
-    'base',
-    'protocol',
-    'transport',
-    'auth',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-    'gateways/jms',
-  ],
-  'gateways/stomp': [
-    'base',
-    'protocol',
-    'transport',
-    'auth',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-    'gateways/jms',
-  ],
-  'gateways/amqp10': [
-    'base',
-    'protocol',
-    'transport',
-    'auth',
-    'broker',
-    'access',
-    'cluster',
-    'gateways/contract',
-    'gateways/jms',
-  ],
-  admin: ['base', 'protocol', 'auth', 'client'],
-  dashboard: ['base', 'protocol', 'auth', 'client', 'admin'],
-  mcp: ['base', 'protocol', 'client', 'admin', 'dashboard'],
-  nestjs: ['base', 'client'],
-  security: ['base', 'protocol', 'auth', 'broker', 'gateways/rocketmq', 'admin'],
-  backup: ['base', 'protocol', 'store', 'auth', 'replication', 'broker', 'admin'],
-  tiering: ['base', 'protocol', 'store', 'replication', 'broker', 'backup'],
-  alerts: ['base', 'protocol', 'broker', 'admin'],
-  monitoring: ['base', 'protocol', 'transport', 'store', 'broker'],
-  server: [
-    ...['security', 'backup', 'tiering', 'alerts', 'monitoring'],
-    ...[
-      'base',
-      'protocol',
-      'transport',
-      'store',
-      'auth',
-      'nameserver',
-      'remoting',
-      'broker',
-      'access',
-      'cluster',
-      'client',
-    ],
-    'gateways/contract',
-    'gateways/amqp',
-    'gateways/mqtt',
-    ...['gateways/openwire', 'gateways/stomp'],
-    ...['gateways/rocketmq', 'gateways/grpc', 'gateways/kafka', 'admin', 'dashboard', 'mcp', 'replication'],
-  ],
-  testing: ['base', 'protocol', 'client', 'server'],
+/** What every module may import. */
+const belowModules =
+  'base protocol transport store auth broker access cluster client admin dashboard alerts monitoring modules/contract'
+
+/** The layers, lowest first, with the layers that each may import. CONTRIBUTING.md has the same table. */
+const lowerLayers = {
+  base: '',
+  protocol: 'base',
+  transport: 'base',
+  store: 'base protocol',
+  auth: 'base protocol',
+  nameserver: 'base protocol auth',
+  remoting: 'base protocol transport',
+  replication: 'base protocol transport remoting store',
+  broker: 'base protocol store',
+  access: 'base protocol transport auth broker',
+  cluster: 'base protocol transport store auth remoting replication broker access',
+  client: 'base protocol transport remoting',
+  admin: 'base protocol auth client',
+  dashboard: 'base protocol auth client admin',
+  mcp: 'base protocol client admin dashboard',
+  nestjs: 'base client',
+  security: 'base protocol auth broker admin',
+  backup: 'base protocol store auth replication broker admin',
+  tiering: 'base protocol store replication broker backup',
+  alerts: 'base protocol broker admin',
+  monitoring: 'base protocol transport store broker',
+  'modules/contract': 'base protocol transport auth broker access cluster',
+  'modules/rocketmq': `${belowModules} remoting nameserver security`,
+  'modules/kafka': belowModules,
+  'modules/amqp': belowModules,
+  'modules/mqtt': `${belowModules} modules/amqp`,
+  'modules/bridge': `${belowModules} modules/amqp modules/mqtt`,
 }
 
-/**
- * What gateways of other protocols may import. RocketMQ's frames and bodies are only for RocketMQ's
- * gateway.
- */
-const otherGateways = {
-  layers: [
-    ...['base', 'protocol', 'transport', 'auth', 'broker', 'access', 'cluster', 'gateways/contract'],
-    // only for the gateways that have them in the table of layers
-    ...['gateways/jms', 'gateways/amqp10'],
-  ],
-  notOf: /^protocol\/(frame|body)\//,
-} as const
+const layers: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
+  Object.entries({
+    ...lowerLayers,
+    server: Object.keys(lowerLayers)
+      .filter((layer) => layer !== 'nestjs')
+      .join(' '),
+    testing: 'base protocol client server',
+  }).map(([layer, allowed]) => [layer, allowed.split(' ').filter(Boolean)]),
+)
 
-/** Layers that a new protocol does not change. */
-const neutralLayers = ['store', 'replication', 'broker', 'access', 'cluster', 'gateways/contract', 'server']
+/** The folders of the core. Each imports only earlier ones. */
+const coreFolders = ['tables', 'topics', 'retention', 'send', 'queues', 'admin']
 
-/** Their only files that name protocols: codecs of stored or exchanged data, and the list. */
-const namingProtocols = ['src/replication/raft/links/reported-ports.ts', 'src/server/protocols.ts']
+const README_WORDS_MAX = 650
 
-/** Layers without packages at run time, which keeps the client library and the core small. */
-const withoutPackages = [
-  'base',
-  'protocol',
-  'transport',
-  'store',
-  'remoting',
-  'replication',
-  'nameserver',
-  'auth',
-  'broker',
-  'cluster',
-  'access',
-  'client',
-  'gateways/contract',
-  'gateways/rocketmq',
-  'gateways/grpc',
-  'gateways/kafka',
-  'gateways/amqp',
-  'gateways/mqtt',
-  ...['gateways/jms', 'gateways/openwire', 'gateways/stomp', 'gateways/amqp10'],
-  'dashboard',
-  'backup',
-  'tiering',
-  'alerts',
-]
+/** The only layers that import packages at run time. That keeps the client library and the core small. */
+const withPackages = ['server', 'admin', 'mcp', 'nestjs', 'security', 'monitoring', 'testing']
 
 /** Modules of Node.js that all layers may import, as they depend only on their input. */
 const pureModules = new Set([
@@ -219,9 +80,9 @@ const belowViews = [
   {
     names: /\blocalStart\b/,
     allowed: [
-      /^src\/(store|broker\/(view|retention|carrying|compaction|producers))\//,
+      /^src\/(store|broker\/(retention|topics\/(view|producers)))\//,
       // internal queues, which never leave the local log
-      /^src\/broker\/(delay|timer|transaction)\//,
+      /^src\/(broker\/send\/timer|modules\/rocketmq\/model\/(delay|transaction))\//,
       /\/(revive-log|state-log|pending-delays|parked-count)\.ts$/,
       // raw queue entries
       /\/queue-range\.ts$/,
@@ -229,7 +90,7 @@ const belowViews = [
   },
   {
     names: /\.(stableEnd|afterSkipped|withoutSkipped|visibilityOf)\(/,
-    allowed: [/^src\/broker\/(view|producers)\//],
+    allowed: [/^src\/broker\/topics\/(view|producers)\//],
   },
 ]
 
@@ -246,6 +107,7 @@ interface Source {
 }
 
 const sources = filesBelow('src').map(readSource)
+const products = sources.filter(({ path }) => isProduct(path))
 
 /** `0.7.0` anywhere but in an IP address, and `0.7` after a word that makes it a version of TernMQ. */
 const VERSION =
@@ -257,7 +119,7 @@ const OTHER_VERSIONS =
 
 describe('the source code', () => {
   it('has the layers of the table, each with references to the layers that it may import', () => {
-    const found = new Set(sources.map(({ layer }) => layer))
+    const found = new Set(products.map(({ layer }) => layer))
     assert.deepEqual([...found].sort(), Object.keys(layers).sort())
     for (const [layer, allowed] of Object.entries(layers)) {
       const config = JSON.parse(readFileSync(join(root, 'src', layer, 'tsconfig.json'), 'utf8'))
@@ -267,7 +129,7 @@ describe('the source code', () => {
   })
 
   it('imports only lower layers that are in the table', () => {
-    const wrong = sources.flatMap(({ path, layer, local }) =>
+    const wrong = products.flatMap(({ path, layer, local }) =>
       local
         .map(layerOf)
         .filter((target) => target !== layer && !(layers[layer] ?? []).includes(target))
@@ -276,29 +138,93 @@ describe('the source code', () => {
     assert.deepEqual(wrong, [])
   })
 
-  it('allows gateways of other protocols to import only some layers', () => {
-    const gateways = sources.filter(
-      ({ layer, path }) => /^gateways\/(?!rocketmq|contract)/.test(layer) && !isTest(path),
+  it('has six folders in the core, of which each imports only earlier ones', () => {
+    const folderOf = (path: string) => /^src\/broker\/([\w-]+)\//.exec(path)?.[1]
+    assert.deepEqual(new Set(products.flatMap(({ path }) => folderOf(path) ?? [])), new Set(coreFolders))
+    const rankOf = (path: string) => coreFolders.indexOf(folderOf(path) ?? '')
+    assert.deepEqual(
+      wrongImports((path, target) => rankOf(path) >= 0 && rankOf(target) > rankOf(path)),
+      [],
     )
-    const lines = filesBelow('test/gateways').filter((path) => /\/line-(?!client)\w+\.ts$/.test(path))
-    assert.notDeepEqual(lines, [])
-    const imported = new Map(gateways.map(({ path, local }) => [path, local.map((name) => name.slice(4))]))
-    for (const line of lines)
-      imported.set(
-        line,
-        readSource(line).modules.map((name) => name.replace(/^#ternmq\//, '')),
+  })
+
+  it('uses another module only through its model, or from admin/ through its admin/', () => {
+    const used = (name: string) => (modules.find((each) => each.name === name) as Module).uses ?? []
+    const isWrong = (path: string, target: string): boolean => {
+      const [own, other] = [placeOf(path), placeOf(target)]
+      if (!own || !other || own.module === other.module) return false
+      if (!used(own.module).some(({ name }) => name === other.module)) return true
+      return other.part !== 'model' && !(other.part === own.part && ['admin', 'module.ts'].includes(own.part))
+    }
+    assert.deepEqual(wrongImports(isWrong), [])
+  })
+
+  it('keeps the model of a module free of its wire formats and of the tools', () => {
+    const isWrong = (path: string, target: string): boolean =>
+      placeOf(path)?.part === 'model' &&
+      (placeOf(target)
+        ? placeOf(target)?.part !== 'model'
+        : /^src\/(admin|dashboard|alerts|monitoring)\//.test(target))
+    assert.deepEqual(wrongImports(isWrong), [])
+  })
+
+  it("keeps the store and RocketMQ's frames out of the other wire formats", () => {
+    const isForeign = (target: string): boolean => /^src\/(store|protocol\/(frame|body))\//.test(target)
+    const isWireFormat = (path: string) =>
+      /^src\/modules\/(rocketmq\/grpc|(kafka|mqtt)\/gateway|amqp\/(?!model|admin))/.test(path)
+    assert.deepEqual(
+      wrongImports((path, target) => isWireFormat(path) && isForeign(target)),
+      [],
+    )
+    const example = filesBelow('test/gateways').filter((path) => /\/line-(?!client)\w+\.ts$/.test(path))
+    assert.notDeepEqual(example, [])
+    const imported = example.flatMap((path) =>
+      readSource(path).modules.map((name) => name.replace('#ternmq', 'src')),
+    )
+    assert.deepEqual(
+      imported.filter(
+        (name) => isForeign(name) || !['model', 'module.ts'].includes(placeOf(name)?.part ?? 'model'),
+      ),
+      [],
+    )
+  })
+
+  it('names the optional modules only in the list of the server and in the generated index', () => {
+    const importing = products.filter(
+      ({ layer, local }) =>
+        layer === 'server' && local.some((each) => placeOf(each) && placeOf(each)?.module !== 'rocketmq'),
+    )
+    assert.deepEqual(importing.map(({ path }) => path).sort(), [
+      'src/server/generated/index.ts',
+      'src/server/generated/lazy-index.ts',
+      'src/server/modules.ts',
+    ])
+  })
+
+  it('has at most 15 folders in a folder, a short broker.ts, and a README of a page for each part', () => {
+    const children = new Map<string, Set<string>>()
+    for (const { path } of sources)
+      for (
+        let folder = dirname(path);
+        dirname(folder) !== 'src' && folder !== 'src';
+        folder = dirname(folder)
       )
-    const wrong = [...imported].flatMap(([path, names]) =>
-      names
-        .filter((name) => !isWithin(path, name))
-        .filter(
-          (name) =>
-            !otherGateways.layers.some((layer) => name.startsWith(`${layer}/`)) ||
-            otherGateways.notOf.test(name),
-        )
-        .map((name) => `${path} imports ${name}`),
+        children.set(dirname(folder), (children.get(dirname(folder)) ?? new Set<string>()).add(folder))
+    assert.deepEqual(
+      [...children].filter(([, { size }]) => size > 15).map(([folder]) => folder),
+      [],
     )
-    assert.deepEqual(wrong, [])
+    assert.ok(readSource('src/broker/broker.ts').text.split('\n').length <= 300)
+    const wordsOf = (path: string): number => readFileSync(join(root, path), 'utf8').split(/\s+/).length
+    const parts = [
+      ...coreFolders.map((name) => `broker/${name}`),
+      ...Object.keys(layers).filter((layer) => layer.startsWith('modules/')),
+    ]
+    assert.deepEqual(
+      parts.filter((part) => wordsOf(`src/${part}/README.md`) > README_WORDS_MAX),
+      [],
+    )
+    assert.ok(wordsOf('CONTRIBUTING.md') <= 1500)
   })
 
   it('has no import cycles, including types', () => {
@@ -314,21 +240,12 @@ describe('the source code', () => {
     assert.deepEqual(cyclesOf(imports), [])
   })
 
-  it('names Kafka and gRPC in neutral layers only in the list of protocols and in codecs', () => {
-    const naming = sources
-      .filter(({ layer, path }) => neutralLayers.includes(layer) && isProduct(path))
-      .filter(({ path, text }) => /kafka|grpc/i.test(path + withoutComments(text)))
-    assert.deepEqual(
-      naming.map(({ path }) => path),
-      namingProtocols,
-    )
-  })
-
   it('imports RocketmqGateway only in its own layer', () => {
     const importing = sources.filter(
-      ({ local, path }) => isProduct(path) && local.includes('src/modules/rocketmq/remoting/rocketmq-gateway.ts'),
+      ({ local, path }) =>
+        isProduct(path) && local.includes('src/modules/rocketmq/remoting/rocketmq-gateway.ts'),
     )
-    assert.deepEqual([...new Set(importing.map(({ layer }) => layer))], ['gateways/rocketmq'])
+    assert.deepEqual([...new Set(importing.map(({ layer }) => layer))], ['modules/rocketmq'])
   })
 
   it('accesses time, random numbers, files, sockets and the process only in base/host and server', () => {
@@ -355,7 +272,7 @@ describe('the source code', () => {
 
   it('imports no packages in the core layers', () => {
     const wrong = sources
-      .filter(({ path, layer }) => withoutPackages.includes(layer) && !isTest(path))
+      .filter(({ path, layer }) => !withPackages.includes(layer) && !isTest(path))
       .flatMap(({ path, modules }) =>
         modules.filter((name) => !name.startsWith('node:')).map((name) => `${path} imports ${name}`),
       )
@@ -429,6 +346,18 @@ describe('the source code', () => {
   })
 })
 
+function wrongImports(isWrong: (path: string, target: string) => boolean): string[] {
+  return products.flatMap(({ local, path }) =>
+    local.filter((target) => isWrong(path, target)).map((target) => `${path} imports ${target}`),
+  )
+}
+
+/** The module of a file, and its first folder or file in there. The contract is no module. */
+function placeOf(path: string): { module: string; part: string } | undefined {
+  const [, module, part] = /^src\/modules\/(?!contract\/)([\w-]+)\/([\w.-]+)/.exec(path) ?? []
+  return module && part ? { module, part } : undefined
+}
+
 function findRoot(from: string): string {
   return existsSync(join(from, 'package.json')) ? from : findRoot(dirname(from))
 }
@@ -456,14 +385,9 @@ function readSource(path: string): Source {
   }
 }
 
-/** Whether a gateway imports one of its own files. */
-function isWithin(path: string, name: string): boolean {
-  return path.startsWith('src/') && layerOf(path) === layerOf(`src/${name}`)
-}
-
 function layerOf(path: string): string {
   const [, first = '', second = ''] = path.split('/')
-  return first === 'gateways' ? `${first}/${second}` : first
+  return first === 'modules' ? `${first}/${second}` : first
 }
 
 function isTest(path: string): boolean {
@@ -471,7 +395,7 @@ function isTest(path: string): boolean {
 }
 
 function isProduct(path: string): boolean {
-  return !path.endsWith('.test.ts') && !path.includes('/test-kit/')
+  return !/\.(test|contract)\.ts$/.test(path) && !path.includes('/test-kit/')
 }
 
 function isPure({ path, layer }: Source): boolean {
@@ -481,10 +405,6 @@ function isPure({ path, layer }: Source): boolean {
 /** Removes strings and comments from a line. */
 function code(line: string): string {
   return line.replace(/'(?:[^'\\]|\\.)*'|`[^`]*`/g, "''").replace(/\/\/.*$|^\s*\*.*$|\/\*.*?\*\//g, '')
-}
-
-function withoutComments(text: string): string {
-  return text.replace(/^\s*\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm, '')
 }
 
 /** Returns the folders in which two paths part, or nothing if one file is in their common folder. */

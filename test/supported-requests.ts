@@ -6,7 +6,9 @@ import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import { RocketmqGateway } from '#ternmq/modules/rocketmq/remoting/rocketmq-gateway.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
+import { verbs } from '#ternmq/server/offers.ts'
 import { System } from '#ternmq/server/system/system.ts'
+import { ALL_CODES } from '#ternmq/server/test-kit/test-requests.ts'
 import type { SupportedRequests } from '../scripts/docs/compatibility-doc.ts'
 
 const silent = {
@@ -33,5 +35,5 @@ export async function supportedRequests(): Promise<SupportedRequests> {
   assert.ok(gateway instanceof RocketmqGateway && system.namesrv)
   const codes = { brokerCodes: gateway.codes, namesrvCodes: system.namesrv.codes }
   await system.close()
-  return { ...codes, mqadmin: mqadminEntries() }
+  return { ...codes, mqadmin: mqadminEntries(verbs), allCodes: ALL_CODES }
 }

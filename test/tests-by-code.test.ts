@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { RequestCode, type RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
+import { ALL_CODES } from '#ternmq/server/test-kit/test-requests.ts'
 import { compatibilityDoc } from '../scripts/docs/compatibility-doc.ts'
 import { supportedRequests } from './supported-requests.ts'
 import { testOfCode } from './tests-by-code.ts'
@@ -21,11 +21,10 @@ describe('testOfCode', () => {
     ]
     const live = states.filter(([, , state]) => /^(broker|NameServer|sent to clients)/.test(state ?? ''))
     assert.ok(live.length > 100, `${live.length} codes`)
-    for (const [, text = ''] of live) {
-      const name = text as RequestCodeName
+    for (const [, name = ''] of live) {
       const file = testOfCode.get(name)
       assert.ok(file !== undefined, `${name} has no test`)
-      const code = new RegExp(`\\b${name}\\b|(?:ask\\(|code: )${RequestCode[name]}\\b`)
+      const code = new RegExp(`\\b${name}\\b|(?:ask\\(|code: )${ALL_CODES[name]}\\b`)
       assert.match(readFileSync(join(root, file), 'utf8'), code, `${file} does not contain ${name}`)
     }
     const dead = [...testOfCode.keys()].filter((name) => !live.some(([, each]) => each === name))

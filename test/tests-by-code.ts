@@ -1,7 +1,5 @@
-import type { RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
-
 /** Request codes that the broker or NameServer supports, by the file that tests them. */
-const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
+const codesByTest: Readonly<Record<string, readonly string[]>> = {
   'src/client/consumer/lite-pull-consumer.test.ts': ['LITE_PULL_MESSAGE'],
   'test/e2e/many-entries.sweep.test.ts': [
     'TERN_GET_TOPIC_ENDS',
@@ -77,7 +75,10 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/dialects.test.ts': ['TERN_GET_PROTOCOLS'],
   'test/e2e/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],
   'test/e2e/kafka-followers.test.ts': ['TERN_FORWARD_KAFKA_CALL'],
-  'src/modules/rocketmq/grpc/cluster/cluster-routes.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
+  'src/modules/rocketmq/grpc/cluster/cluster-routes.test.ts': [
+    'TERN_GET_GRPC_ROUTE',
+    'TERN_FORWARD_GRPC_CALL',
+  ],
   'test/e2e/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
   'test/simulation/raft/pending-deletion.test.ts': ['TERN_COUNT_PENDING', 'TERN_SKIP_RETRIES'],
   'test/e2e/import.test.ts': [
@@ -97,7 +98,10 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'GET_COLD_DATA_FLOW_CTR_INFO',
     'SET_COMMITLOG_READ_MODE',
   ],
-  'src/modules/rocketmq/remoting/admin/config-requests.test.ts': ['UPDATE_BROKER_CONFIG', 'GET_BROKER_CONFIG'],
+  'src/modules/rocketmq/remoting/admin/config-requests.test.ts': [
+    'UPDATE_BROKER_CONFIG',
+    'GET_BROKER_CONFIG',
+  ],
   'src/modules/rocketmq/remoting/admin/broker-info.test.ts': [
     'GET_BROKER_RUNTIME_INFO',
     'GET_TIMER_CHECK_POINT',
@@ -186,7 +190,11 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_LIST_OFFSET_CHANGES',
     'TERN_UNDO_OFFSET_CHANGE',
   ],
-  'src/modules/rocketmq/remoting/send/send.test.ts': ['SEND_MESSAGE', 'SEND_MESSAGE_V2', 'SEND_BATCH_MESSAGE'],
+  'src/modules/rocketmq/remoting/send/send.test.ts': [
+    'SEND_MESSAGE',
+    'SEND_MESSAGE_V2',
+    'SEND_BATCH_MESSAGE',
+  ],
   'src/modules/rocketmq/remoting/admin/topics.test.ts': [
     'UPDATE_AND_CREATE_TOPIC',
     'UPDATE_AND_CREATE_TOPIC_LIST',
@@ -298,6 +306,6 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
 }
 
 /** Test file of each supported request code. */
-export const testOfCode: ReadonlyMap<RequestCodeName, string> = new Map(
+export const testOfCode: ReadonlyMap<string, string> = new Map(
   Object.entries(codesByTest).flatMap(([file, names]) => names.map((name) => [name, file] as const)),
 )

@@ -1,8 +1,8 @@
 // A million lite topics with one message and one offset each, on one TernMQ.
 import assert from 'node:assert/strict'
 import { type Client, connect } from '#ternmq/client/index.ts'
-import { LITE_TOPIC_PROPERTY } from '#ternmq/protocol/model/lite-names.ts'
 import { StartPolicy } from '#ternmq/modules/rocketmq/model/lite/lite-subscription.ts'
+import { LITE_TOPIC_PROPERTY } from '#ternmq/protocol/model/lite-names.ts'
 import { BrokerProcess } from '../../test/harness/broker-process.ts'
 import { eventually } from '../../test/harness/eventually.ts'
 import { declareLite, LiteClient } from '../../test/harness/lite-client.ts'

@@ -1,10 +1,6 @@
 import rhea from 'rhea'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { contentFrames } from '#ternmq/modules/amqp/amqp091/codec/message-frames.ts'
-import { methodFrame } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
-import { headWith } from '#ternmq/modules/amqp/amqp091/codec/properties.ts'
-import { openingFrames } from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
 import { AMQP_HEADER, SASL_HEADER } from '#ternmq/modules/amqp/amqp10/codec/protocol-headers.ts'
 import {
   consuming,
@@ -16,6 +12,10 @@ import {
   transfer,
   valued,
 } from '#ternmq/modules/amqp/amqp10/test-kit/test-frames.ts'
+import { contentFrames } from '#ternmq/modules/amqp/amqp091/codec/message-frames.ts'
+import { methodFrame } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
+import { headWith } from '#ternmq/modules/amqp/amqp091/codec/properties.ts'
+import { openingFrames } from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
 import { drawnFields, drawnProperties, METHOD_NAMES, oneOf } from '../../test/gateways/drawn-frames.ts'
 import { type Change, type Corpus, SHARED_QUEUE, some } from './corpus.ts'
 

@@ -1,6 +1,7 @@
 import { deflateSync } from 'node:zlib'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
+import type { Typed } from '#ternmq/modules/amqp/model/jms-message/typed.ts'
 import {
   CONNECTION_INFO,
   CONSUMER_INFO,
@@ -22,7 +23,6 @@ import { frameOf } from '#ternmq/modules/amqp/openwire/codec/shape.ts'
 import { MESSAGE_TYPES } from '#ternmq/modules/amqp/openwire/codec/type-codes.ts'
 import { IN_TRANSACTION } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
 import { frameBytes } from '#ternmq/modules/amqp/stomp/test-kit/test-client.ts'
-import type { Typed } from '#ternmq/modules/amqp/model/jms-message/typed.ts'
 import { oneOf } from '../../test/gateways/drawn-frames.ts'
 import { type Change, type Corpus, lengthPrefixed, SHARED_QUEUE, some } from './corpus.ts'
 import { sometimesOverWebSocket } from './websocket-frames.ts'

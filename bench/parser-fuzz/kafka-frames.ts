@@ -5,6 +5,7 @@ import type { AnyApi } from '#ternmq/modules/kafka/gateway/codec/api.ts'
 import { WireReader } from '#ternmq/modules/kafka/gateway/codec/wire-reader.ts'
 import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
 import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
+import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 import {
   batchAround,
   batchOf,
@@ -13,7 +14,6 @@ import {
 } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
 import { requestFrame } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { fetchOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
-import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 import { BatchAt, COMPRESSIONS } from '#ternmq/protocol/batch/batch-layout.ts'
 import { oneOf } from '../../test/gateways/drawn-frames.ts'
 import { type Change, type Corpus, lengthPrefixed, some } from './corpus.ts'

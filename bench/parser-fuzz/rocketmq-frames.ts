@@ -1,6 +1,11 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { MethodName } from '#ternmq/modules/rocketmq/grpc/methods.ts'
-import { callFrames, opening, prefixOf, SETTINGS_ACK } from '#ternmq/modules/rocketmq/grpc/test-kit/raw-frames.ts'
+import {
+  callFrames,
+  opening,
+  prefixOf,
+  SETTINGS_ACK,
+} from '#ternmq/modules/rocketmq/grpc/test-kit/raw-frames.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { withFieldsChanged } from '../../test/fuzz/mutation.ts'
 import { oneOf } from '../../test/gateways/drawn-frames.ts'

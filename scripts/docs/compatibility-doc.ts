@@ -5,6 +5,8 @@ import { mqadminNeeds } from './mqadmin-needs.ts'
 
 /** Requests and sub-commands that the program supports. */
 export interface SupportedRequests {
+  /** By name, including the admin calls of the modules. */
+  readonly allCodes: Readonly<Record<string, number>>
   readonly brokerCodes: readonly number[]
   readonly namesrvCodes: readonly number[]
   /** Sub-commands of `ternmq mqadmin`. */
@@ -99,7 +101,8 @@ const toClients: readonly RequestCodeName[] = [
  * support.
  */
 export function compatibilityDoc(supported: SupportedRequests): string {
-  const codes = Object.keys(RequestCode) as RequestCodeName[]
+  const { allCodes } = supported
+  const codes = Object.keys(allCodes) as RequestCodeName[]
   const states = new Map(codes.map((name) => [name, stateOf(name, supported)]))
   const ofRocketmq = codes.filter((name) => !name.startsWith('TERN_'))
   const count = ofRocketmq.filter((name) => !/^(no|not yet)\b/.test(states.get(name) ?? '')).length
@@ -127,13 +130,13 @@ export function compatibilityDoc(supported: SupportedRequests): string {
     '',
     '| code | name | supported by |',
     '|---|---|---|',
-    ...codes.map((name) => `| ${RequestCode[name]} | ${name} | ${states.get(name)} |`),
+    ...codes.map((name) => `| ${allCodes[name]} | ${name} | ${states.get(name)} |`),
     '',
   ].join('\n')
 }
 
-function stateOf(name: RequestCodeName, { brokerCodes, namesrvCodes }: SupportedRequests): string {
-  const code = RequestCode[name]
+function stateOf(name: RequestCodeName, { allCodes, brokerCodes, namesrvCodes }: SupportedRequests): string {
+  const code = allCodes[name] ?? -1
   const by = [brokerCodes.includes(code) && 'broker', namesrvCodes.includes(code) && 'NameServer'].filter(
     (part) => part !== false,
   )

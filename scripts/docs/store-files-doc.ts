@@ -8,7 +8,7 @@ import type {
   StoreFile,
 } from '#ternmq/base/store-file.ts'
 import { TABLE_PROTECTION } from '#ternmq/broker/tables/metadata/table-files.ts'
-import { protocols } from '#ternmq/server/protocols.ts'
+import { modules } from '#ternmq/server/modules.ts'
 import { catalogueOf } from '#ternmq/server/system/catalogue.ts'
 import { declaredTables } from '#ternmq/server/test-kit/declared-tables.ts'
 
@@ -50,7 +50,7 @@ export function storeFilesDoc(): string {
     '',
     '| path | content | damage is found by | repaired from | in backups | removed by | copied to Raft followers |',
     '|---|---|---|---|---|---|---|',
-    ...catalogueOf(protocols).all.map(rowOf).sort(),
+    ...catalogueOf(modules).all.map(rowOf).sort(),
     '',
     `Unknown files in ${STATE_DIRS.map((dir) => `\`${dir}/\``).join(', ')} are in backups, and are neither removed nor copied. A file in a folder of the table shares the fate of that folder.`,
     '',

@@ -1,8 +1,8 @@
 import type { Option } from '#ternmq/admin/option.ts'
 import type { Verb } from '#ternmq/admin/verb.ts'
-import { nouns } from '#ternmq/admin/verb-files.ts'
-import { verbs } from '#ternmq/admin/verbs.ts'
+import { nouns } from '#ternmq/server/commands.ts'
 import { flagName } from '#ternmq/server/config/config.ts'
+import { verbs } from '#ternmq/server/offers.ts'
 
 /** The commands that matter most, with an example of each. */
 const mainCommands: Readonly<Record<string, string>> = {

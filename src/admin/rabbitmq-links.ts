@@ -1,18 +1,13 @@
+import type { Connection } from '../base/host.ts'
+import type { InputOf, Option } from './option.ts'
+import { flag, text } from './option.ts'
+
 /** The credentials and certificate authorities of the source of an import are not those of its target. */
 export type Side = 'source' | 'target'
 
 export interface Login {
   readonly user: string
   readonly password: string
-}
-
-/** Stores a batch of messages, and returns how many are durable. */
-type BatchStore = (batch: Buffer) => Promise<{ count: number; refusal?: string }>
-
-/** See `QueueMover`. */
-export interface SourceHost {
-  move(queue: string, store: BatchStore, shelter?: string): Promise<number>
-  close(): Promise<void>
 }
 
 /** Clients for RabbitMQ's protocols. `server` implements them. */
@@ -26,5 +21,32 @@ export interface RabbitmqLinks {
     login: Login,
     body?: Buffer,
   ): Promise<{ readonly status: number; readonly body: Buffer }>
-  sourceHost(url: URL, login: Login, vhost: string): SourceHost
+  /** Connects to the AMQP port of the source. */
+  connect(url: URL): Promise<Connection>
+}
+
+export const DEFAULT_API_URL = 'http://localhost:15672'
+
+export const apiOptions: Record<'api' | 'vhost', Option<string | undefined>> = {
+  api: text('url', `TernMQ's amqpManagementPort. Default: ${DEFAULT_API_URL}`),
+  vhost: text('name', 'only the content of this virtual host, without users. It must exist'),
+}
+
+export const rabbitmqOptions = {
+  ...apiOptions,
+  take: flag("also move the messages of RabbitMQ's queues. This removes them there"),
+  ignoreDeliveryLimit: flag(
+    'with --take: also read quorum queues that can drop messages if this command is killed',
+  ),
+  ignoreDifferences: flag('only warn of queues whose limits in TernMQ can drop messages that RabbitMQ keeps'),
+  sourceAmqp: text(
+    'url',
+    "RabbitMQ's AMQP port for --take. Default: the port that it reports, at the host of the source",
+  ),
+}
+
+export type UrlImport = InputOf<typeof rabbitmqOptions> & {
+  readonly source: string
+  readonly dryRun: boolean
+  readonly skipUsers: boolean
 }

@@ -2,14 +2,18 @@ import type { ErrorKind } from '../base/errors.ts'
 import type { Clock, Endpoint } from '../base/host.ts'
 import type { WrittenFile } from '../base/written/text.ts'
 import { ClientError } from '../client/client-error.ts'
-import type { Machine } from './reports/capacity/machine.ts'
 import type { Cluster } from './cluster/cluster.ts'
+import type { BrokerAddress } from './cluster/servers.ts'
 import type { Dialects } from './dialects/dialects.ts'
 import type { Spelling } from './dialects/spelling.ts'
-import type { InputOf, OptionTable } from './option.ts'
-import type { RabbitmqLinks } from './rabbitmq-links.ts'
+import type { Report } from './doctor/report.ts'
 import type { BodySchemas } from './formats/schemas/body-schemas.ts'
+import type { InputOf, OptionTable } from './option.ts'
+import type { RabbitmqLinks, UrlImport } from './rabbitmq-links.ts'
+import type { Machine } from './reports/capacity/machine.ts'
+import type { Problem } from './reports/problem.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
+import type { ApiTerms, ToolTerms } from './verb-terms.ts'
 
 /** A cell of a result. */
 export type Value = string | number | boolean | undefined | JsonOnly
@@ -93,6 +97,8 @@ export interface VerbContext {
   readonly cluster: Cluster
   readonly store: StoreTool
   readonly dialects: Dialects
+  /** Loads what the modules add to the commands of the core. */
+  readonly modules: () => Promise<readonly ModuleTools[]>
   /** Options of the forms `<topic>` and `<group>`, and results, are translated for the verb. */
   readonly spelling: Spelling
   /** Loads what measures this machine. Only the command line has it. */
@@ -150,6 +156,18 @@ export interface VerbContext {
   readonly connectSource?: (name: string) => Promise<Cluster>
 }
 
+/** What a module adds to the commands of the core. A module exports it from `admin/tools.ts`, where the build finds it. */
+export interface ModuleTools {
+  /** For `cluster problems`. Called for each broker that responds. */
+  problems?(cluster: Cluster, broker: BrokerAddress): Promise<Problem[]>
+  /** For `doctor`. Called for each master. */
+  checkMaster?(cluster: Cluster, broker: BrokerAddress, report: Report): Promise<void>
+  /** For `doctor`. Called once, with the masters that respond. */
+  checkCluster?(context: VerbContext, masters: readonly BrokerAddress[], report: Report): Promise<void>
+  /** Runs `import` for a source that is a URL. At most one module has this. */
+  importFromUrl?(context: VerbContext, input: UrlImport): Promise<Output>
+}
+
 /** The sub-command of RocketMQ's mqadmin for a verb, with the option for each of its flags. */
 export interface MqadminAlias<Name extends PropertyKey = string> {
   readonly name: string
@@ -191,6 +209,10 @@ export interface Verb {
   readonly isLocal: boolean
   /** Whether a verb that is not local needs no cluster with these options. */
   readonly worksOffline?: (input: Readonly<Record<string, unknown>>) => boolean
+  /** Undefined if only the command line has it. */
+  readonly api: ApiTerms | undefined
+  /** Undefined if agents do not get it as a tool. It requires `api`. */
+  readonly mcp: ToolTerms | undefined
   readonly mqadmin: readonly MqadminAlias[]
   readonly run: (context: VerbContext, input: Readonly<Record<string, unknown>>) => Promise<Output>
 }
@@ -218,6 +240,8 @@ export function verb<Options extends OptionTable>(
     readonly needsCodes?: readonly ErrorKind[]
     readonly isLocal?: boolean
     readonly worksOffline?: (input: InputOf<Options>) => boolean
+    readonly api?: ApiTerms
+    readonly mcp?: ToolTerms
     readonly mqadmin?: MqadminAlias<keyof Options> | readonly MqadminAlias<keyof Options>[]
     readonly run: (context: VerbContext, input: InputOf<Options>) => Promise<Output>
   },
@@ -251,6 +275,8 @@ export function verb<Options extends OptionTable>(
     isLocal,
     isLossless,
     isSureInScripts,
+    api: parts.api,
+    mcp: parts.mcp,
     mqadmin: (Array.isArray(mqadmin) ? mqadmin : [mqadmin]) as readonly MqadminAlias[],
     ...(empty !== undefined && {
       empty: (input) => (typeof empty === 'string' ? empty : empty(input as InputOf<Options>)),

@@ -5,8 +5,9 @@ import { runToEnd } from '../base/steps.ts'
 import { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import type { AlertKind } from '../protocol/body/alerts.ts'
 import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
-import { AlertBook, type Reading } from './alert-book.ts'
+import { AlertBook } from './alert-book.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
+import type { Reading } from './reading.ts'
 
 const START_MS = 1_800_000_000_000
 const STATES: Readonly<Record<string, Reading['state']>> = {

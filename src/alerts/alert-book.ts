@@ -2,6 +2,7 @@ import type { Clock } from '../base/host.ts'
 import type { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import type { Alert, AlertEnd, AlertKind } from '../protocol/body/alerts.ts'
 import type { IgnoredAlerts } from './ignored-alerts.ts'
+import type { Finding, Reading } from './reading.ts'
 
 /** Producers fail during these problems, so they wait for at most `URGENT_MS`. */
 const URGENT_KINDS: readonly string[] = [
@@ -19,16 +20,6 @@ const DISK_KINDS: readonly string[] = ['disk', 'refusesMessages'] satisfies Aler
 const SOLVED_MS = 60_000
 
 /** What an alert says about its problem. */
-export type Finding = Pick<Alert, 'severity' | 'value' | 'limit' | 'unit' | 'finding' | 'command' | 'slaveId'>
-
-/** The result of one check of one subject. */
-export interface Reading {
-  readonly kind: AlertKind
-  readonly subject: string
-  /** `undecided` neither raises nor ends an alert: the value is just below its limit, or unknown. */
-  readonly state: Finding | 'undecided' | 'fine'
-}
-
 export interface AlertRules {
   /** How long a problem must last. */
   readonly afterMs: number

@@ -5,14 +5,13 @@ import type { Clock, Logger } from '../base/host.ts'
 import type { Post } from '../base/http-client.ts'
 import { STEPS_PER_READING, WorkSlices } from '../base/work-slices.ts'
 import { endpointText } from '../base/written/address.ts'
+import { GroupReports } from '../broker/admin/reports/group-reports.ts'
 import { storeInfo } from '../broker/admin/runtime-info.ts'
+import type { Broker } from '../broker/broker.ts'
 import type { AlertTable } from '../broker/tables/alerts/alert-table.ts'
 import type { AlertCounts } from '../broker/tables/alerts/alerting.ts'
-import type { Broker } from '../broker/broker.ts'
-import { GroupReports } from '../broker/admin/reports/group-reports.ts'
-import { queueCensus } from '../modules/amqp/model/queue-census.ts'
 import type { AlertList } from '../protocol/body/alerts.ts'
-import { AlertBook, type AlertRules, type Reading } from './alert-book.ts'
+import { AlertBook, type AlertRules } from './alert-book.ts'
 import { logNotices } from './alert-log.ts'
 import type { AlertSettings } from './alert-settings.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
@@ -21,7 +20,7 @@ import { GROUP_KINDS, groupReadings } from './group-readings.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
 import { endOf, type Notice, type Origin, startOf } from './notice.ts'
 import { Outbox } from './outbox.ts'
-import { queueReadings } from '../modules/amqp/admin/queue-readings.ts'
+import type { AlertFeature, Reading } from './reading.ts'
 import { Webhook } from './webhook.ts'
 import { formatOf } from './webhook-formats.ts'
 
@@ -196,7 +195,8 @@ async function* sharedReadings(
   const isWatched = (group: string): boolean => GROUP_KINDS.some((kind) => !ignored.has(kind, group))
   for await (const report of GroupReports.of(broker).each(isWatched))
     yield groupReadings(address, report, config)
-  yield* queueReadings(broker, await queueCensus(broker), config.alertBacklogMessages)
+  const features: readonly AlertFeature[] = broker.features
+  for (const feature of features) if (feature.alertReadings) yield* feature.alertReadings(config)
   yield await catalogueReadings(broker.catalogue, broker.alerts.open)
 }
 

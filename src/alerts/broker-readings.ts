@@ -1,5 +1,4 @@
 import { hasLeader, withoutLeader } from '../admin/cluster/raft-leader.ts'
-import { hostOf } from '../admin/topology/replication/slave-entries.ts'
 import {
   copyProblems,
   downProblems,
@@ -10,10 +9,11 @@ import {
 } from '../admin/reports/broker-problems.ts'
 import type { BrokerSummary } from '../admin/reports/broker-summaries.ts'
 import type { Problem } from '../admin/reports/problem.ts'
+import { hostOf } from '../admin/topology/replication/slave-entries.ts'
 import type { Alert, AlertKind } from '../protocol/body/alerts.ts'
 import { isMemberUp, type RaftStatus } from '../protocol/body/replication-status.ts'
-import type { Finding, Reading } from './alert-book.ts'
 import type { AlertSettings } from './alert-settings.ts'
+import type { Finding, Reading } from './reading.ts'
 
 /** A disk is fine again when it is more than so many percentage points below its limit. */
 const DISK_MARGIN = 3

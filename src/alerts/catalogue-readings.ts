@@ -5,7 +5,7 @@ import { type Alert, CATALOGUE_ALERT_KINDS } from '../protocol/body/alerts.ts'
 import { CLUSTER } from '../protocol/catalogue/cluster.ts'
 import { GROUPS } from '../protocol/catalogue/groups.ts'
 import { MACHINES } from '../protocol/catalogue/machines.ts'
-import type { Reading } from './alert-book.ts'
+import type { Reading } from './reading.ts'
 
 /** So many groups report a missing keeper. Hundreds of equal alerts would hide the others. */
 const REPORTERS_MAX = 3

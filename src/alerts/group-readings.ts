@@ -4,13 +4,11 @@ import { letterProblems, noMembersProblems, unreadText } from '../admin/reports/
 import { type GroupSummary, summaryOf } from '../admin/reports/group-summaries.ts'
 import type { AlertKind } from '../protocol/body/alerts.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
-import type { Reading } from './alert-book.ts'
 import type { AlertSettings } from './alert-settings.ts'
+import type { Reading } from './reading.ts'
+import { ratioOf, stateBelow } from './reading.ts'
 
 export const GROUP_KINDS: readonly AlertKind[] = ['noMembers', 'backlog', 'deadLetters']
-
-/** A figure is fine again below this part of its limit. */
-const FINE_RATIO = 0.8
 
 type Limits = Pick<AlertSettings, 'alertBacklogMessages' | 'alertBacklogAgeMs' | 'alertDeadLetters'>
 
@@ -51,13 +49,4 @@ function lettersState(summary: GroupSummary, limit: number): Reading['state'] {
   if (!problem || ratio < 1) return stateBelow(ratio)
   const { command, count: value, finding, severity } = problem
   return { severity, value, limit, unit: 'messages', finding, command }
-}
-
-/** A limit of 0 is never reached. */
-export function ratioOf(value: number, limit: number): number {
-  return limit === 0 ? 0 : value / limit
-}
-
-export function stateBelow(ratio: number): Reading['state'] {
-  return ratio < FINE_RATIO ? 'fine' : 'undecided'
 }

@@ -10,9 +10,9 @@ import {
   type ReplicationStatus,
 } from '../protocol/body/replication-status.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
-import type { Reading } from './alert-book.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
 import { groupReadings } from './group-readings.ts'
+import type { Reading } from './reading.ts'
 
 const broker = { cluster: 'shop', brokerName: 'a', brokerId: 0, address: 'master:1' }
 

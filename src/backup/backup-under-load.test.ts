@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { below } from '../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
-import type { BrokerFixture, StoreSettings } from '../broker/test-kit/broker-fixture.ts'
+import type { StoreSettings } from '../broker/test-kit/broker-fixture.ts'
 import { testSettings } from '../broker/test-kit/broker-fixture.ts'
+import type { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
 import { configOf, TestMachine } from './test-kit/test-backups.ts'
 
 /** `BACKUP_SEEDS=200 npm test -- backup-under-load` runs more. */
@@ -26,7 +27,7 @@ interface QueueState {
 
 /** Clients and an operator who use a broker at random, and what the broker has acknowledged to them. */
 class Load {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   /** Bodies of delayed messages and timers. */
   readonly delayed: Sent[] = []
   readonly #random: SeededRandom
@@ -110,7 +111,7 @@ interface Taken {
 }
 
 async function compare(
-  restored: BrokerFixture,
+  restored: ModuleFixture,
   { after, before, delayed, expiredEnd }: Taken,
 ): Promise<void> {
   const { offsets, store } = restored.broker

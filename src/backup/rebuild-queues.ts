@@ -4,9 +4,9 @@ import type { Steps } from '../base/steps.ts'
 import { Turn } from '../base/turn.ts'
 import { noteRestoredMarks } from '../broker/topics/producers/restored-marks.ts'
 import { INVENTORY_FILE } from '../store/consume-queue/queue-inventory.ts'
+import { logScrub } from '../store/damage/scrub/log-scrub.ts'
 import { MessageStore } from '../store/message-store.ts'
 import { ABORT_FILE } from '../store/recovery/abort-file.ts'
-import { logScrub } from '../store/damage/scrub/log-scrub.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 import type { Job } from './job.ts'
 import type { SourceLog } from './restore-source.ts'
@@ -35,13 +35,13 @@ export async function rebuildQueues(
       isCleanForciblyEnabled: false,
     },
   })
-  const saveMarks = noteRestoredMarks(disk, store)
+  const marks = noteRestoredMarks(disk, store)
   const from = log.files[0]?.start ?? 0
   job.begin('building queues and key index', log.end - from)
   const doneBytes = (): number => Math.max((store.index?.nextOffset ?? 0) - from, 0)
-  const { scannedRecords } = await runSteps(job, store.opening(), doneBytes)
+  const { scannedRecords } = await runSteps(job, store.opening(marks), doneBytes)
   try {
-    saveMarks()
+    marks.save()
     const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
     await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
     // the bytes are proven now. The scrubber would also take over damage that comes before its first pass

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { PLAIN_PULL } from '../modules/rocketmq/model/pull/message-puller.ts'
 import type { PullWaiter } from '../modules/rocketmq/model/pull/pulls.ts'
-import type { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../modules/rocketmq/model/rocketmq-model.ts'
+import type { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
 import { sendSome, TestMachine } from './test-kit/test-backups.ts'
 
 /** Messages in the backup, and those that are sent after the restore. */
@@ -22,7 +23,7 @@ async function restoredMachine(): Promise<TestMachine> {
   return machine
 }
 
-async function withNewMessages(machine: TestMachine): Promise<BrokerFixture> {
+async function withNewMessages(machine: TestMachine): Promise<ModuleFixture> {
   const test = machine.open('/new')
   await sendSome(test, 'new', NEW)
   return test
@@ -30,7 +31,7 @@ async function withNewMessages(machine: TestMachine): Promise<BrokerFixture> {
 
 /** @returns the status and the next offset */
 async function pull(
-  test: BrokerFixture,
+  test: ModuleFixture,
   group: string,
   queueOffset: number,
   commitOffset = -1,
@@ -46,7 +47,9 @@ async function pull(
   }
   const filter = { hasSubscription: true, subscription: '*', expressionType: 'TAG' }
   const place = { topic: 't', queueId: 0, queueOffset, commitOffset, countMax: 32, bytesMax: 1e6 }
-  test.broker.pulls.pull({ ...PLAIN_PULL, ...filter, ...place, connectionId: 1, group }, 0, waiter)
+  test.broker
+    .feature(rocketmqModel)
+    .pulls.pull({ ...PLAIN_PULL, ...filter, ...place, connectionId: 1, group }, 0, waiter)
   await test.clock.settle()
   return result
 }

@@ -5,16 +5,17 @@ import { replaceAloneSync } from '../base/lone-file.ts'
 import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
 import { Keeper } from '../broker/tables/catalogue/keeper.ts'
 import { TestCatalogue } from '../broker/tables/catalogue/test-kit/test-catalogue.ts'
-import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
+import { mqttModel } from '../modules/mqtt/model/mqtt-model.ts'
+import { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
 import { FIRST_SLOT_MAP, SLOTS } from '../protocol/catalogue/slots.ts'
 import { TOPICS } from '../protocol/catalogue/topics.ts'
 import { StoreBackup } from './store-backup.ts'
 import { shardsAt, TestMachine } from './test-kit/test-backups.ts'
 
-function shard(machine: TestMachine, root: string, index: number): BrokerFixture['broker'] {
+function shard(machine: TestMachine, root: string, index: number): ModuleFixture['broker'] {
   const [rootDir, brokerName] = [`${root}/shard-${index}`, `group-${index}`]
   const store = { rootDir, commitLogDir: `${rootDir}/commitlog` }
-  const { broker } = BrokerFixture.open({ host: machine.host, store, settings: { brokerName } })
+  const { broker } = ModuleFixture.open({ host: machine.host, store, settings: { brokerName } })
   replaceAloneSync(machine.disk, BROKER_NAME_FILE.pathIn(rootDir), Buffer.from(brokerName))
   return broker
 }
@@ -26,7 +27,7 @@ describe('a backup with a catalogue', () => {
     const { broker } = await test.start('a')
     const disk = machine.disk.copy({ clock: test.clock })
     await test.start('b', { disk })
-    await test.run(broker.devices.passwords.change('sensor', () => hash))
+    await test.run(broker.feature(mqttModel).devices.passwords.change('sensor', () => hash))
     await test.stop('b')
     machine.disk = disk.copy({ clock: machine.clock })
     machine.disk.mkdirSync('/store/auth')
@@ -37,9 +38,11 @@ describe('a backup with a catalogue', () => {
     await machine.backup(place)
     machine.disk.renameSync('/store', '/old')
     await machine.restore('/store', { ...place, leavesUsers: true })
-    test.prepare = (opened) => assert.equal(opened.broker.devices.passwords.get('sensor'), 'lost')
-    const { catalogue, devices } = (await test.start('b', { disk: machine.disk.copy({ clock: test.clock }) }))
-      .broker
+    test.prepare = (opened) =>
+      assert.equal(opened.broker.feature(mqttModel).devices.passwords.get('sensor'), 'lost')
+    const opened = (await test.start('b', { disk: machine.disk.copy({ clock: test.clock }) })).broker
+    const { catalogue } = opened
+    const { devices } = opened.feature(mqttModel)
     assert.deepEqual([devices.passwords.get('sensor'), catalogue.table.fetchFrom], [hash, catalogue.position])
   })
 
@@ -103,7 +106,7 @@ describe('a backup with a catalogue', () => {
       test.topic('later', 1)
       await (isStopped
         ? test.close()
-        : machine.clock.advanceUntilSettled(test.broker.syncTables(1000), 10_000))
+        : machine.clock.advanceUntilSettled(test.broker.lifecycle.syncTables(1000), 10_000))
       await machine.backup()
       for (const leavesCatalogue of [false, true]) {
         await machine.restore(`/${leavesCatalogue}`, { leavesCatalogue })

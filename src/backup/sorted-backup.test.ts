@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
 import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
 import { cleanLog, deleteRecords, sortEarly } from '../broker/test-kit/test-reclaim.ts'
+import { rocketmqModel } from '../modules/rocketmq/model/rocketmq-model.ts'
+import type { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
 import { recordsIn } from '../protocol/message/record-scan.ts'
 import { topicConfig } from '../protocol/model/topic-config.ts'
 import { filesIn } from '../store/files/file-folders.ts'
@@ -12,7 +13,7 @@ import { segmentFilesIn } from './manifest.ts'
 import { configOf, sendSome, TestMachine } from './test-kit/test-backups.ts'
 
 /** A broker whose messages are in two segments. */
-async function sorted(): Promise<{ machine: TestMachine; test: BrokerFixture; bodies: string[] }> {
+async function sorted(): Promise<{ machine: TestMachine; test: ModuleFixture; bodies: string[] }> {
   const machine = new TestMachine()
   const test = machine.broker()
   for (const stem of 'ab') {
@@ -23,7 +24,7 @@ async function sorted(): Promise<{ machine: TestMachine; test: BrokerFixture; bo
 }
 
 /** Sends a message, and replaces all before it by an empty run, as a compaction of one key does. */
-async function replaceValue(test: BrokerFixture): Promise<void> {
+async function replaceValue(test: ModuleFixture): Promise<void> {
   const { log, queues, segments } = test.broker.store
   const queue = queues.existing('t', 0) ?? assert.fail()
   const { end: position } = log
@@ -204,7 +205,7 @@ describe('a backup of whole batches', () => {
       properties: new Map([['UNIQ_KEY', id]]),
     }))
     const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
-    await test.broker.sends.sendBatch(messages, { topic: 'B', peer }, undefined)
+    await test.broker.feature(rocketmqModel).sends.sendBatch(messages, { topic: 'B', peer }, undefined)
     await test.clock.settle()
     const [record] = recordsIn((await test.broker.store.search.storedAt(0)) ?? assert.fail())
     const queueId = record?.queueId

@@ -3,11 +3,13 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { DEDUP_KEY } from '../protocol/message/message-properties.ts'
-import { subscriptionGroupConfig } from '../protocol/model/subscription-group-config.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from './test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../modules/rocketmq/model/rocketmq-model.ts'
 import { TestPops } from '../modules/rocketmq/test-kit/test-pops.ts'
 import { TestTransactions } from '../modules/rocketmq/test-kit/test-transactions.ts'
+import { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
+import { DEDUP_KEY } from '../protocol/message/message-properties.ts'
+import { subscriptionGroupConfig } from '../protocol/model/subscription-group-config.ts'
+import { TEST_START_MS, testHost } from './test-kit/broker-fixture.ts'
 
 const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS
@@ -32,7 +34,7 @@ function setClock(clock: VirtualClock, { byMs, moment }: Change, now: Moment): v
 
 /** Lets a waiting time pass, sets the clock meanwhile, and checks its duration. */
 async function lasts(
-  test: BrokerFixture,
+  test: ModuleFixture,
   change: Change,
   { begin, isOver }: { begin: () => Promise<unknown>; isOver: () => Promise<boolean> },
   lateMsMax = 30,
@@ -53,7 +55,7 @@ async function lasts(
 }
 
 async function delayLasts(
-  test: BrokerFixture,
+  test: ModuleFixture,
   change: Change,
   properties: Record<string, string>,
 ): Promise<void> {
@@ -65,15 +67,15 @@ async function delayLasts(
 }
 
 /** Restarts the broker after kill -9, with a clock that may show another time. */
-function killed(disk: FaultyDisk, nowMs: number): { test: BrokerFixture; disk: FaultyDisk } {
+function killed(disk: FaultyDisk, nowMs: number): { test: ModuleFixture; disk: FaultyDisk } {
   const after = disk.afterProcessKill()
-  return { disk: after, test: BrokerFixture.open({ host: testHost(after, new VirtualClock(nowMs)) }) }
+  return { disk: after, test: ModuleFixture.open({ host: testHost(after, new VirtualClock(nowMs)) }) }
 }
 
-function opened(): { test: BrokerFixture; disk: FaultyDisk } {
+function opened(): { test: ModuleFixture; disk: FaultyDisk } {
   const clock = new VirtualClock(TEST_START_MS)
   const disk = new FaultyDisk({ clock })
-  const test = BrokerFixture.open({ host: testHost(disk, clock) })
+  const test = ModuleFixture.open({ host: testHost(disk, clock) })
   test.topic('orders', 1)
   return { test, disk }
 }
@@ -96,7 +98,7 @@ describe('a broker whose clock is set', () => {
       const given = { group: 'billing', delayLevel: 0, reconsumeTimesMax: undefined, isUnitMode: false }
       await lasts(test, change, {
         begin: async () => {
-          const result = test.broker.retry.sendBack({ physicalOffset, ...given })
+          const result = test.broker.feature(rocketmqModel).retry.sendBack({ physicalOffset, ...given })
           await Promise.all([result, test.clock.settle()])
         },
         isOver: async () => (await test.bodies('%RETRY%billing')).length > 0,
@@ -139,7 +141,7 @@ describe('a broker whose clock is set', () => {
     })
 
     it(`deduplicates within the window: ${when}`, async () => {
-      const test = BrokerFixture.open({ settings: { dedupWindowMs: LASTS_MS } })
+      const test = ModuleFixture.open({ settings: { dedupWindowMs: LASTS_MS } })
       test.topic('orders', 1)
       const message = { topic: 'orders', properties: { [DEDUP_KEY]: 'k' } }
       await lasts(test, change, {
@@ -160,7 +162,7 @@ describe('a broker whose clock is set', () => {
       const { broker, clock } = test
       const queue = { topic: 'orders', queueId: 0 }
       const lock = (client: string): number =>
-        broker.locks.lock('billing', client, [queue], broker.host.clock.nowMs()).length
+        broker.feature(rocketmqModel).locks.lock('billing', client, [queue], broker.host.clock.nowMs()).length
       setClock(clock, change, 'before')
       test.consume('billing', ['orders'])
       assert.equal(lock('one'), 1)

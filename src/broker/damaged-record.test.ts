@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { RecordScan } from '../protocol/message/record-scan.ts'
 import type { PopRequest } from '../modules/rocketmq/model/pop/pop-request.ts'
 import { TestPops } from '../modules/rocketmq/test-kit/test-pops.ts'
 import { TestTransactions } from '../modules/rocketmq/test-kit/test-transactions.ts'
+import { RecordScan } from '../protocol/message/record-scan.ts'
 
 const LOG_FILE = '/store/commitlog/00000000000000000000'
 

@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { ConsumeProgress } from '../modules/rocketmq/model/admin/consume-progress.ts'
+import { rocketmqModel } from '../modules/rocketmq/model/rocketmq-model.ts'
+import { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
 import { MessageSysFlag } from '../protocol/message/sys-flag.ts'
 import { silentLog, TEST_START_MS, testHost, testSettings } from '../store/test-kit/test-store.ts'
-import { ConsumeProgress } from '../modules/rocketmq/model/admin/consume-progress.ts'
-import { BrokerFixture } from './test-kit/broker-fixture.ts'
 
 const MINUTE_MS = 60_000
 type Retention = ReturnType<typeof retentionOf>
@@ -14,18 +15,18 @@ function retentionOf(minutes: number) {
   return { ...testSettings().retention, deleteWhen: [], fileReservedHours: minutes / 60 }
 }
 
-function open(disk: FaultyDisk, clock: VirtualClock, retention: Retention): BrokerFixture {
+function open(disk: FaultyDisk, clock: VirtualClock, retention: Retention): ModuleFixture {
   const store = { commitLogFileBytes: 1024 * 1024, delayLevels: '1s 5m', retention }
-  return BrokerFixture.open({ host: testHost(disk, clock), store })
+  return ModuleFixture.open({ host: testHost(disk, clock), store })
 }
 
 /** Fills more than one log file. */
-async function fill(test: BrokerFixture): Promise<void> {
+async function fill(test: ModuleFixture): Promise<void> {
   for (let i = 0; i < 3; i++) await test.send({ topic: 'others', body: Buffer.alloc(500_000) })
 }
 
 /** Deletes expired files until none is left that can be deleted. */
-async function deleteAll(test: BrokerFixture): Promise<void> {
+async function deleteAll(test: ModuleFixture): Promise<void> {
   for (let run = 0; run < 4; run++) {
     const deleting = test.broker.store.deleteExpired()
     await test.clock.advance(11_000)
@@ -102,7 +103,10 @@ describe('messages that wait while their log files expire', () => {
     await test.send({ topic: 'orders', sysFlag: MessageSysFlag.TRANSACTION_PREPARED, properties })
     await fill(test)
     await deleteAll(test)
-    assert.deepEqual([test.broker.transactions.count, test.broker.store.log.minOffset], [1, 0])
+    assert.deepEqual(
+      [test.broker.feature(rocketmqModel).transactions.count, test.broker.store.log.minOffset],
+      [1, 0],
+    )
     await test.close()
   })
 
@@ -130,7 +134,7 @@ describe('unread messages that expire', () => {
     const warned: object[] = []
     const warn = (fields: object, text: string): unknown => text.startsWith('unread') && warned.push(fields)
     const host = testHost(new FaultyDisk({ clock }), clock, { ...silentLog, warn })
-    const test = BrokerFixture.open({
+    const test = ModuleFixture.open({
       host,
       store: { commitLogFileBytes: 1024 * 1024, retention: retentionOf(1) },
     })

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 import { TEST_START_MS, testHost } from '../store/test-kit/test-store.ts'
-import { BrokerFixture } from './test-kit/broker-fixture.ts'
 
-function opened(disk: FaultyDisk, store: Partial<StoreSettings> = {}): BrokerFixture {
-  return BrokerFixture.open({ host: testHost(disk, new VirtualClock(TEST_START_MS)), store })
+function opened(disk: FaultyDisk, store: Partial<StoreSettings> = {}): ModuleFixture {
+  return ModuleFixture.open({ host: testHost(disk, new VirtualClock(TEST_START_MS)), store })
 }
 
 function newDisk(): FaultyDisk {

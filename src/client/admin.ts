@@ -32,7 +32,7 @@ const PROGRESS_TIMEOUT_MS = 15_000
 /** Requests with that timeout. The broker waits 10 s for its webhook or its bucket. */
 const SLOW_CODES: readonly number[] = [
   RequestCode.QUERY_MESSAGE,
-  RequestCode.TERN_IMPORT_DEVICES,
+  31_157, // TERN_IMPORT_DEVICES of the module mqtt
   RequestCode.GET_CONSUME_STATS,
   RequestCode.TERN_TEST_ALERT,
   RequestCode.TERN_CHECK_TIER,

@@ -1,5 +1,6 @@
 import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
+import type { BrokerFeature } from '../broker/tables/lifecycle/broker-feature.ts'
 import type { RoleChanges } from '../broker/topics/replication/role-changes.ts'
 import type { RecoveryOrder } from '../protocol/body/recovery-order.ts'
 import type { Handler } from '../protocol/frame/request.ts'
@@ -12,7 +13,6 @@ import type { GroupCalls } from './catalogue/group-calls.ts'
 import { Clearance } from './clearance.ts'
 import type { ClientRelay } from './client-relay.ts'
 import { type ClusterNode, replicaNodesOf } from './cluster-node.ts'
-import { OutsideQueues } from '../modules/bridge/cluster/outside-queues.ts'
 import { PeerCalls } from './peer-calls.ts'
 import { Placements } from './placements.ts'
 import type { RegistrationSettings } from './registration/broker-registration.ts'
@@ -42,6 +42,12 @@ export interface MemberChanges {
 /** A Raft group, as one of its members sees it. */
 export interface Membership extends MemberChanges {
   nodes(): readonly ClusterNode[]
+}
+
+/** A feature that must know which brokers have a topic. */
+export interface PlacementFeature extends BrokerFeature {
+  /** Called once if the broker has NameServers, before it registers. */
+  hasNameServers?(placements: Placements): void
 }
 
 interface Parts {
@@ -112,7 +118,8 @@ export class Cluster {
     dispatcher.add(this.registration.claim.handlers())
     this.namesrvAddrs = registration?.namesrvAddrs ?? []
     this.placements = new Placements(broker.host, this.client, this.namesrvAddrs)
-    if (this.namesrvAddrs.length > 0) broker.bridge.access.spread = new OutsideQueues(broker, this.placements)
+    const features: readonly PlacementFeature[] = this.namesrvAddrs.length > 0 ? broker.features : []
+    for (const feature of features) feature.hasNameServers?.(this.placements)
     this.calls = new PeerCalls(clock, this.client)
   }
 

@@ -4,9 +4,10 @@ import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { GroupClock } from '../base/group-clock.ts'
 import type { Endpoint, Host } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
-import type { LeaderHistory } from '../broker/tables/audit/leader-history.ts'
 import type { Broker, FeatureFactory } from '../broker/broker.ts'
+import type { Monitors } from '../broker/broker-parts.ts'
 import type { BrokerSettings } from '../broker/broker-settings.ts'
+import type { LeaderHistory } from '../broker/tables/audit/leader-history.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
 import type { DirectAddresses } from '../remoting/direct-addresses.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
@@ -43,6 +44,7 @@ export interface ProcessParts {
 export interface BrokerSetup {
   /** Those of all protocols. */
   readonly features: readonly FeatureFactory[]
+  readonly monitors?: Monitors
   readonly hasBucket?: boolean
   readonly files: FileCatalogue
   /**

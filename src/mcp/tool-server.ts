@@ -1,8 +1,9 @@
 import { type CallToolResult, McpServer, type ServerContext } from '@modelcontextprotocol/server'
 import type { Call } from '../admin/calls/call.ts'
 import { type CallEvent, callVerb } from '../admin/calls/call-verb.ts'
+import type { Offer } from '../admin/calls/offers.ts'
 import type { FailedVerb } from '../admin/cli/error-text.ts'
-import type { Row } from '../admin/verb.ts'
+import type { Row, VerbContext } from '../admin/verb.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Endpoint, Host } from '../base/host.ts'
 import type { Client } from '../client/index.ts'
@@ -37,6 +38,8 @@ export interface ToolServerParts {
   readonly version: string
   readonly allowsChanges: boolean
   readonly dialects: readonly Dialect[]
+  readonly offers: readonly Offer[]
+  readonly modules: VerbContext['modules']
   /** As in `VerbContext`. */
   readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
 }
@@ -50,7 +53,7 @@ export class ToolServer {
   constructor(parts: ToolServerParts) {
     this.#parts = parts
     this.#previews = new Previews(parts.host)
-    this.#tools = toolsOf(parts)
+    this.#tools = toolsOf(parts.offers, parts)
   }
 
   serverFor(caller: Caller): McpServer {
@@ -96,10 +99,10 @@ export class ToolServer {
   }
 
   #runner({ caller, request }: Asking): ToolCall['run'] {
-    const { dialects, host, reach } = this.#parts
+    const { dialects, host, modules, reach } = this.#parts
     const signal = AbortSignal.any([request.signal, caller.signal])
     return (call, onRow) => {
-      const context = { user: caller.user, clock: host.clock, signal, reach, dialects }
+      const context = { user: caller.user, clock: host.clock, signal, reach, dialects, modules }
       const onEvent = onRow && this.#listener(request, onRow)
       return caller.use(call, (client) => callVerb(call, { ...context, client, onEvent }))
     }

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { offers } from '../admin/calls/offers.ts'
+import { offers } from '../server/offers.ts'
 import { toolsOf } from './tools.ts'
 
-const all = toolsOf({ allowsChanges: true })
+const all = toolsOf(offers, { allowsChanges: true })
 
 describe('the tools', () => {
   it('have each change of the HTTP API, but only with --allow-changes', () => {
@@ -14,7 +14,7 @@ describe('the tools', () => {
       missing.map(({ words }) => words),
       [],
     )
-    assert.equal(toolsOf({ allowsChanges: false }).length, all.length - changes.length)
+    assert.equal(toolsOf(offers, { allowsChanges: false }).length, all.length - changes.length)
   })
 
   it('hide no option of a verb behind one of their own, except max', () => {

@@ -1,7 +1,6 @@
-import { type Offer, offerNamed } from '../admin/calls/offers.ts'
+import type { Offer } from '../admin/calls/offers.ts'
 import { integer, type OptionTable, text } from '../admin/option.ts'
-import { MqError } from '../base/errors.ts'
-import { type ToolTerms, toolTable } from './tool-table.ts'
+import type { ToolTerms } from '../admin/verb-terms.ts'
 
 /** A verb as a tool. */
 export interface Tool extends ToolTerms {
@@ -41,12 +40,16 @@ export const changeOptions = {
 const PREVIEW_OPTIONS = ['preview', 'dryRun', 'confirm']
 
 /** The tools of a server, those that only read first. */
-export function toolsOf({ allowsChanges }: { readonly allowsChanges: boolean }): Tool[] {
-  return Object.entries(toolTable).flatMap(([words, terms]) => {
-    const offer = offerNamed(words)
-    if (!offer) throw new MqError('internal', `${words} is not an offered verb`)
-    return allowsChanges || !offer.changes ? [toolOf(offer, terms)] : []
-  })
+export function toolsOf(
+  offers: readonly Offer[],
+  { allowsChanges }: { readonly allowsChanges: boolean },
+): Tool[] {
+  const rank = ({ isFirst, offer }: Tool): number => (isFirst ? 0 : 1 + Number(offer.changes))
+  return offers
+    .flatMap((offer) =>
+      offer.verb.mcp && (allowsChanges || !offer.changes) ? toolOf(offer, offer.verb.mcp) : [],
+    )
+    .sort((one, other) => rank(one) - rank(other))
 }
 
 function toolOf(offer: Offer, terms: ToolTerms): Tool {

@@ -1,6 +1,6 @@
 import { counter, gauge, type Metric, one, type Sample } from '../base/metric.ts'
-import type { AlertCounts } from '../broker/tables/alerts/alerting.ts'
 import type { Broker } from '../broker/broker.ts'
+import type { AlertCounts } from '../broker/tables/alerts/alerting.ts'
 import { ALERT_KINDS } from '../protocol/body/alerts.ts'
 
 interface Source {
@@ -10,7 +10,7 @@ interface Source {
 /** Metrics of the built-in alerts (docs/tools/alerts.md). */
 export const alertMetrics: readonly Metric<Source>[] = [
   gauge('ternmq_alerts_open', 'Open alerts that this broker reports', ['kind'], ({ broker }) => {
-    const open = broker.alerting?.counts.open
+    const open = broker.monitors.alerting?.counts.open
     return ALERT_KINDS.map((kind) => ({ labels: { kind }, value: open?.get(kind) ?? 0 }))
   }),
   gauge(
@@ -34,5 +34,5 @@ export const alertMetrics: readonly Metric<Source>[] = [
 ]
 
 function figure(name: Exclude<keyof AlertCounts, 'open'>): (source: Source) => Sample[] {
-  return ({ broker }) => one(broker.alerting?.counts[name] ?? 0)
+  return ({ broker }) => one(broker.monitors.alerting?.counts[name] ?? 0)
 }

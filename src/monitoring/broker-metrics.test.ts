@@ -1,20 +1,22 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { SERIES_MAX } from '../base/metric.ts'
+import { boundTo, SERIES_MAX } from '../base/metric.ts'
 import { runToEnd } from '../base/steps.ts'
-import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
-import { TestPops } from '../modules/rocketmq/test-kit/test-pops.ts'
 import { QueuesFixture } from '../broker/test-kit/test-queues.ts'
+import { rocketmqModel } from '../modules/rocketmq/model/rocketmq-model.ts'
+import { TestPops } from '../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../modules/test-kit/module-fixture.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
+import { metricsOfBroker } from './metrics-page.ts'
 
 /** All values of a metric, each after its labels. */
 async function valuesOf(
-  test: BrokerFixture,
+  test: ModuleFixture,
   name: string,
-  scrape = new Scrape(test.broker),
+  scrape = metricsOfBroker(test.broker),
 ): Promise<string[]> {
-  const metric = brokerMetrics.find((each) => each.name === name) ?? assert.fail(`no metric ${name}`)
-  const samples = await metric.samples(scrape)
+  const metric = scrape.find((each) => each.name === name) ?? assert.fail(`no metric ${name}`)
+  const samples = await metric.samples(undefined)
   return [...samples]
     .flatMap((sample) => sample ?? [])
     .map(({ labels, value }) => [...Object.values(labels), value].join(' '))
@@ -29,10 +31,11 @@ describe('brokerMetrics', () => {
     await f.consume('last', 1)
     await f.stored()
     const { broker, clock } = f.test
-    const scrape = new Scrape(broker)
+    const scrape = metricsOfBroker(broker)
+    const reading = valuesOf(f.test, 'ternmq_queues', scrape)
     const nextTurn = new Promise((resolve) => clock.endOfTurn(() => resolve('paused')))
-    const first = Promise.race([scrape.queues, nextTurn])
-    await clock.advanceUntilSettled(scrape.queues, 1000)
+    const first = Promise.race([reading, nextTurn])
+    await clock.advanceUntilSettled(reading, 1000)
     assert.equal(await first, 'paused')
     const ready = await valuesOf(f.test, 'ternmq_queue_ready_messages', scrape)
     assert.deepEqual([ready.length, ready[0]], [1000, '/ last 2'])
@@ -46,14 +49,14 @@ describe('brokerMetrics', () => {
   })
 
   it('count messages by their own type, and retries when they are due', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     const physicalOffset = await test.send({ topic: 'orders' })
     for (const properties of [{ __SHARDINGKEY: 'k' }, {}, { DELAY: '1' }, { TRAN_MSG: 'true', PGROUP: 'g' }])
       await test.send({ topic: 'orders', properties })
     const given = { group: 'g', physicalOffset, delayLevel: 1, reconsumeTimesMax: 16, isUnitMode: false }
-    await Promise.all([test.broker.retry.sendBack(given), test.clock.advance(2000)])
+    await Promise.all([test.broker.feature(rocketmqModel).retry.sendBack(given), test.clock.advance(2000)])
     assert.deepEqual((await valuesOf(test, 'rocketmq_messages_in_total')).sort(), [
       '%RETRY%g delay false 1',
       'RMQ_SYS_TRANS_HALF_TOPIC transaction true 1',
@@ -65,7 +68,7 @@ describe('brokerMetrics', () => {
   })
 
   it('show messages that are popped again under their topic', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     await test.send({ topic: 'orders' })
@@ -88,7 +91,7 @@ describe('brokerMetrics', () => {
   })
 
   it('sum the lag of all queues, and show the age of the oldest message', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     for (const queueId of [0, 1, 0, 1]) {
@@ -104,7 +107,7 @@ describe('brokerMetrics', () => {
   })
 
   it('have no lag in a topic that the consumers of a group have left', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.broker.groups.forUse('g')
     for (const topic of ['old', 'new']) {
@@ -119,7 +122,7 @@ describe('brokerMetrics', () => {
   })
 
   it('have no lag for a deleted group, whose offsets are kept', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     await test.send({ topic: 'orders' })
@@ -132,10 +135,9 @@ describe('brokerMetrics', () => {
   })
 
   it('count a producer once if other members pass on its heartbeats', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open({ settings: { isRaftMember: true } })
     t.after(() => test.close())
     const { clients } = test.broker
-    clients.hasRelays = true
     const direct = test.produce('shop', 1)
     const data = {
       clientID: '',
@@ -152,7 +154,7 @@ describe('brokerMetrics', () => {
   })
 
   it('show that the lag has reached the limit of series', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     test.broker.groups.forUse('g')
@@ -164,22 +166,22 @@ describe('brokerMetrics', () => {
         return super.lags.then(([lag = assert.fail()]) => Array.from({ length: SERIES_MAX }, () => lag))
       }
     }
-    assert.deepEqual(await valuesOf(test, name, new FullScrape(test.broker)), ['1'])
+    assert.deepEqual(await valuesOf(test, name, boundTo(brokerMetrics, new FullScrape(test.broker))), ['1'])
   })
 
   it('count a rollback for the topic of its message', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     const physicalOffset = await test.send({ topic: 'orders', properties: { TRAN_MSG: 'true', PGROUP: 'g' } })
     const half = { group: 'g', queueOffset: 0, physicalOffset, isFromCheck: false }
-    test.broker.transactions.end({ ...half, ending: 'ROLLED_BACK' }, () => undefined)
+    test.broker.feature(rocketmqModel).transactions.end({ ...half, ending: 'ROLLED_BACK' }, () => undefined)
     await test.clock.advance(100)
     assert.deepEqual(await valuesOf(test, 'rocketmq_rollback_messages_total'), ['orders 1'])
   })
 
   it('include timers, transactions and dead letters', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     test.consume('billing', ['orders'])
@@ -187,7 +189,7 @@ describe('brokerMetrics', () => {
     assert.equal(test.pull('billing', 'orders', 0, 0), 1)
     const given = { group: 'billing', physicalOffset: at, delayLevel: -1, isUnitMode: false }
     await Promise.all([
-      test.broker.retry.sendBack({ ...given, reconsumeTimesMax: undefined }),
+      test.broker.feature(rocketmqModel).retry.sendBack({ ...given, reconsumeTimesMax: undefined }),
       test.clock.advance(100),
     ])
     assert.deepEqual(await valuesOf(test, 'rocketmq_send_to_dlq_messages_total'), ['orders billing false 1'])
@@ -204,7 +206,7 @@ describe('brokerMetrics', () => {
     const physicalOffset = await test.send({ topic: 'orders', properties })
     assert.deepEqual(await valuesOf(test, 'rocketmq_half_messages'), ['1'])
     const half = { group: 'g', queueOffset: 0, physicalOffset, isFromCheck: false }
-    test.broker.transactions.end({ ...half, ending: 'COMMITTED' }, () => undefined)
+    test.broker.feature(rocketmqModel).transactions.end({ ...half, ending: 'COMMITTED' }, () => undefined)
     await test.clock.settle()
     assert.deepEqual(await valuesOf(test, 'rocketmq_half_messages'), ['0'])
     assert.deepEqual(await valuesOf(test, 'rocketmq_commit_messages_total'), ['orders 1'])

@@ -1,15 +1,12 @@
 import { counter, distinct, gauge, type Metric, one, type Samples, SERIES_MAX } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { Client } from '../broker/topics/clients/consumer-group.ts'
 import type { MessageType } from '../broker/tables/counts/message-type.ts'
 import type { Topic, TopicEvent } from '../broker/tables/metadata/topic-table.ts'
+import type { TierStatus } from '../broker/tables/tier/tier-status.ts'
+import type { Client } from '../broker/topics/clients/consumer-group.ts'
 import type { GroupTopicState } from '../broker/topics/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../broker/topics/offsets/stored-time.ts'
-import { queueCensus } from '../modules/amqp/model/queue-census.ts'
-import { type Backlogs, backlogCensus } from '../modules/mqtt/model/session-census.ts'
-import type { TierStatus } from '../broker/tables/tier/tier-status.ts'
 import type { ConsumeType } from '../protocol/body/heartbeat-data.ts'
-import type { QueueReport } from '../modules/amqp/model/types/host-reports.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 import { versionName } from '../protocol/frame/client-version.ts'
 import { languageName } from '../protocol/frame/language.ts'
@@ -23,10 +20,8 @@ import {
 import { alertMetrics } from './alert-metrics.ts'
 import { catalogueMetrics } from './catalogue-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
-import { queueMetrics } from '../modules/amqp/admin/queue-metrics.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
-import { sessionMetrics } from '../modules/mqtt/admin/session-metrics.ts'
 import { type Sizes, sizeMetrics, sizesOf } from './size-metrics.ts'
 import { tierMetrics } from './tier-metrics.ts'
 
@@ -36,8 +31,6 @@ export class Scrape {
   readonly replication: ReplicationStatus | undefined
   readonly tier: TierStatus | undefined
   #lags: Promise<readonly Lag[]> | undefined
-  #backlogs: Promise<Backlogs> | undefined
-  #queues: Promise<QueueReport> | undefined
   #sizes: Promise<Sizes> | undefined
 
   constructor(broker: Broker) {
@@ -55,16 +48,6 @@ export class Scrape {
   get sizes(): Promise<Sizes> {
     this.#sizes ??= sizesOf(this.broker)
     return this.#sizes
-  }
-
-  get queues(): Promise<QueueReport> {
-    this.#queues ??= queueCensus(this.broker)
-    return this.#queues
-  }
-
-  get backlogs(): Promise<Backlogs> {
-    this.#backlogs ??= backlogCensus(this.broker)
-    return this.#backlogs
   }
 
   get lags(): Promise<readonly Lag[]> {
@@ -266,9 +249,6 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   ),
   ofEvents('rocketmq_commit_messages_total', 'Transactions committed', 'committed'),
   ofEvents('rocketmq_rollback_messages_total', 'Transactions rolled back', 'rolledBack'),
-  gauge('rocketmq_half_messages', 'Open transactions', [], ({ broker: { transactions } }) =>
-    one(transactions.count),
-  ),
   ofEvents('rocketmq_timer_enqueue_total', 'Timer messages indexed', 'timerIn'),
   ofEvents('rocketmq_timer_dequeue_total', 'Timer messages delivered', 'timerOut'),
   gauge('rocketmq_timer_enqueue_lag', 'Timer messages not yet indexed', [], ({ broker: { timers } }) =>
@@ -401,8 +381,6 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   ),
   ...sizeMetrics,
   ...tierMetrics,
-  ...queueMetrics,
-  ...sessionMetrics,
   ...replicationMetrics,
   ...alertMetrics,
   ...raftMetrics,

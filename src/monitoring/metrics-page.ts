@@ -5,6 +5,7 @@ import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { MemoryBudget } from '../transport/memory-budget.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
+import type { MetricsFeature } from './metrics-feature.ts'
 import { MetricsText } from './metrics-text.ts'
 import { processMetrics } from './process-metrics.ts'
 
@@ -40,8 +41,13 @@ export function metricsOfProcess(source: MetricsSource): Metric<undefined>[] {
 }
 
 /** One reading of the metrics of a broker. */
-export function metricsOfBroker(broker: Broker, scrape: Scrape = new Scrape(broker)): Metric<undefined>[] {
-  return [...boundTo(brokerMetrics, scrape), ...broker.gatewayMetrics]
+export function metricsOfBroker(broker: Broker): Metric<undefined>[] {
+  const ofFeatures = featuresOf(broker).flatMap((feature) => feature.metrics?.() ?? [])
+  return [...boundTo(brokerMetrics, new Scrape(broker)), ...ofFeatures, ...broker.gatewayMetrics]
+}
+
+function featuresOf(broker: Broker | undefined): readonly MetricsFeature[] {
+  return broker?.features ?? []
 }
 
 /** The labels of all series with RocketMQ 5's names. */
@@ -54,20 +60,12 @@ export function sharedLabelsOf({ broker, labels }: MetricsSource): Sample['label
 /** Creates the page that Prometheus reads, part by part as the caller takes them. */
 export async function* metricsParts(source: MetricsSource): AsyncGenerator<string> {
   const { broker, labels = {}, rabbitmqVersion, usage } = source
-  const scrape = broker && new Scrape(broker)
   const text = textFor(source, sharedLabelsOf(source))
-  yield* text.add(
-    [...metricsOfProcess(source), ...(broker ? metricsOfBroker(broker, scrape) : [])],
-    undefined,
-  )
+  yield* text.add([...metricsOfProcess(source), ...(broker ? metricsOfBroker(broker) : [])], undefined)
   yield text.takeRest()
-  if (!scrape || !rabbitmqVersion) return
-  const { metricsOfRabbitmq } = await import('./exporter/exporter-code.ts')
-  const metrics = await metricsOfRabbitmq(scrape.broker, {
-    queues: await scrape.queues,
-    usage,
-    version: rabbitmqVersion(),
-  })
+  const feature = featuresOf(broker).find((each) => each.rabbitmqMetrics)
+  const metrics = rabbitmqVersion && (await feature?.rabbitmqMetrics?.({ usage, version: rabbitmqVersion() }))
+  if (!metrics) return
   const own = new Set(metrics.flatMap((metric) => metric.labels))
   const more = textFor(source, Object.fromEntries(Object.entries(labels).filter(([name]) => !own.has(name))))
   yield* more.add(metrics, undefined)

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { queueMetrics } from '../modules/amqp/admin/queue-metrics.ts'
+import { sessionMetrics } from '../modules/mqtt/admin/session-metrics.ts'
 import { brokerMetrics } from './broker-metrics.ts'
 import { exporterMetrics } from './exporter/exporter-metrics.ts'
 import { checkMetricsTarget, metricsSettings, pairsOf, USED_LABELS } from './metrics-settings.ts'
@@ -18,7 +20,13 @@ describe('the settings of metrics', () => {
   it('refuse labels that would break the page', () => {
     for (const given of ['a', 'a:', 'a-b:c', '__name__:x', 'env:prod,topic:x', 'a:b\nc'])
       assert.throws(() => metricsLabel.parse('metricsLabel', given), /^MqError: metricsLabel /, given)
-    const labels = [...processMetrics, ...brokerMetrics, ...exporterMetrics].flatMap((each) => each.labels)
+    const labels = [
+      ...processMetrics,
+      ...brokerMetrics,
+      ...queueMetrics,
+      ...sessionMetrics,
+      ...exporterMetrics,
+    ].flatMap((each) => each.labels)
     assert.deepEqual(
       labels.filter((label) => !USED_LABELS.has(label)),
       [],

@@ -22,7 +22,9 @@ interface Source {
   readonly sizes: Promise<Sizes>
 }
 
-export async function sizesOf({ host, scope, sizes }: Broker): Promise<Sizes> {
+export async function sizesOf(broker: Broker): Promise<Sizes> {
+  const { host, scope } = broker
+  const { sizes } = broker.retention
   const measuring = sizes.recent().then(
     () => undefined,
     (error) => {

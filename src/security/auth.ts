@@ -14,14 +14,15 @@ import { MqError, messageOf } from '../base/errors.ts'
 import type { Host, Random } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
-import { authAdminHandlers, withoutAuthHandlers } from './requests/auth-admin.ts'
-import { SecretReads } from './requests/secret-reads.ts'
+import { passwordTablesOf } from '../broker/tables/lifecycle/password-feature.ts'
 import { originKeyOf } from '../protocol/frame/origin.ts'
 import type { HandlerFamily } from '../protocol/frame/request.ts'
 import { type Credentials, RequestSigner } from '../protocol/frame/signature.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { warnOfForeignAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
+import { authAdminHandlers, withoutAuthHandlers } from './requests/auth-admin.ts'
+import { SecretReads } from './requests/secret-reads.ts'
 import type { SecuritySettings } from './security-settings.ts'
 import { UserSection } from './user-section.ts'
 import { UserStore, type UserStoreSettings } from './user-store.ts'
@@ -132,11 +133,12 @@ export class Auth {
     this.directory.memory = broker.memory
     this.#broker = broker
     this.view = new UserSection(broker, this.directory, this.copies).view
-    const { passwords } = broker.devices
-    passwords.onRevision = () => {
-      if (passwords.all.size > 0) this.#store.ensureKey()
+    for (const passwords of passwordTablesOf(broker.features)) {
+      passwords.onRevision = () => {
+        if (passwords.all.size > 0) this.#store.ensureKey()
+      }
+      passwords.onRevision()
     }
-    passwords.onRevision()
   }
 
   #isCopy(username = ''): boolean {

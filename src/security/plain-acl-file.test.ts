@@ -7,11 +7,11 @@ import { SimulatedNetwork } from '../base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import type { Host } from '../base/host.ts'
 import { savedForms } from '../base/written/test-kit/test-forms.ts'
-import { plainAclHandlers } from './requests/plain-acl-admin.ts'
 import { Request } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { copyAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
+import { plainAclHandlers } from './requests/plain-acl-admin.ts'
 
 const PATH = '/plain_acl.yml'
 

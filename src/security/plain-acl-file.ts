@@ -5,10 +5,10 @@ import { MqError, messageOf } from '../base/errors.ts'
 import type { Host, Timer } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import { WorkSlices } from '../base/work-slices.ts'
-import type { PlainAccountChange, PlainAclPort } from './requests/plain-acl-admin.ts'
 import { type DataVersion, nextDataVersion } from '../protocol/model/data-version.ts'
 import type { AclChange, AclContent } from './plain-acl-content.ts'
 import { EMPTY_ACCOUNT } from './plain-acl-format.ts'
+import type { PlainAccountChange, PlainAclPort } from './requests/plain-acl-admin.ts'
 import { replaceUserFileSync } from './user-file.ts'
 
 const CHECK_INTERVAL_MS = 10_000

@@ -1,11 +1,22 @@
-import { amqpManagement } from '../modules/amqp/amqp091/management/protocol.ts'
-import { amqp } from '../modules/amqp/amqp091/protocol.ts'
-import { grpc } from '../modules/rocketmq/grpc/protocol.ts'
-import { kafka } from '../modules/kafka/gateway/protocol.ts'
-import { mqtt } from '../modules/mqtt/gateway/protocol.ts'
-import { openwire } from '../modules/amqp/openwire/protocol.ts'
-import { rocketmq } from '../modules/rocketmq/remoting/protocol.ts'
-import { stomp } from '../modules/amqp/stomp/protocol.ts'
+import { MqError } from '../base/errors.ts'
+import type { Module } from '../modules/contract/module.ts'
+import type { Protocol } from '../modules/contract/protocol.ts'
+import { modules } from './modules.ts'
 
-/** The protocols of a server, in the order of its output. */
-export const protocols = [rocketmq, grpc, kafka, amqp, amqpManagement, mqtt, openwire, stomp] as const
+/** The order of the banner, the help and the ports. Other protocols follow. */
+const ORDER = ['rocketmq', 'grpc', 'kafka', 'amqp', 'amqpManagement', 'mqtt']
+
+/** One of the protocols of the built-in modules, with the types of its settings. */
+export type BuiltInProtocol = (typeof modules)[number]['protocols'][number]
+
+export const protocols: readonly Protocol[] = protocolsOf(modules)
+
+/** @throws MqError internal if a module precedes one that it uses */
+export function protocolsOf(list: readonly Module[]): Protocol[] {
+  for (const [index, { name, uses = [] }] of list.entries())
+    for (const used of uses)
+      if (!list.slice(0, index).includes(used))
+        throw new MqError('internal', `module ${name} must follow module ${used.name}`)
+  const rank = ({ name }: Protocol): number => (ORDER.includes(name) ? ORDER.indexOf(name) : ORDER.length)
+  return list.flatMap((each) => each.protocols).sort((one, other) => rank(one) - rank(other))
+}

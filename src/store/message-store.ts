@@ -1,59 +1,432 @@
-import { MqError, messageOf } from '../base/errors.ts'
-import type { DiskLock, DiskSpace } from '../base/host.ts'
-import { LOCK_FILE } from '../base/locked-disk.ts'
+import { MqError } from '../base/errors.ts'
+import { GroupClock } from '../base/group-clock.ts'
+import { WornDisk } from '../base/host/worn/worn-disk.ts'
+import type { DiskSpace, Host } from '../base/host.ts'
 import { unlessRemote } from '../base/not-loaded.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
-import type { AppendPipeline } from './append/append-pipeline.ts'
-import { type Durability, durabilityFor } from './append/durability.ts'
-import type { SpaceLeft } from './append/intake.ts'
+import type { Turn } from '../base/turn.ts'
+import { WatchedClock } from '../base/watched-clock.ts'
+import { WorkSlices } from '../base/work-slices.ts'
+import { AppendPipeline } from './append/append-pipeline.ts'
+import type { AppendPriority, SpaceLeft } from './append/append-priority.ts'
+import type { CopyRule } from './append/durability.ts'
+import { Intake } from './append/intake.ts'
 import type { MessageDraft } from './append/message-draft.ts'
 import type { AppendWaiter } from './append/pending-appends.ts'
 import type { StagedRecords, StagedSize } from './append/staged-records.ts'
-import { succeedsWithin } from './closing-work.ts'
+import { StoreClock } from './append/store-clock.ts'
+import { LogChecksums } from './checksums/log-checksums.ts'
+import { CommitLog } from './commit-log/commit-log.ts'
+import { LogDamage } from './commit-log/log-damage.ts'
+import { LogHoles } from './commit-log/log-holes.ts'
+import { LogReader } from './commit-log/log-reader.ts'
+import { LogRewriter } from './commit-log/log-rewriter.ts'
+import { UnsavedCopy } from './commit-log/unsaved-copy.ts'
 import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
-import type { TopicQueues } from './consume-queue/consume-queue-table.ts'
+import { ConsumeQueueTable, type TopicQueues } from './consume-queue/consume-queue-table.ts'
+import { DelayLevels } from './consume-queue/delay-levels.ts'
 import type { EntryFields } from './consume-queue/queue-entry.ts'
+import { TagsCode } from './consume-queue/tags-code.ts'
+import { TimeIndex } from './consume-queue/time-index.ts'
+import { TopicDeletions } from './consume-queue/topic-deletions.ts'
+import { LONG_NAMES } from './consume-queue/topic-folders.ts'
 import { ExpiredQueues } from './copy/expired-queues.ts'
 import { LogCopier } from './copy/log-copier.ts'
 import { LogFollower } from './copy/log-follower.ts'
-import { openingSegments } from './copy/replica-segments.ts'
-import { makeStoreDirs } from './files/store-dirs.ts'
+import { LogExcerpts } from './damage/log-excerpts.ts'
+import { LogMender } from './damage/log-mender.ts'
+import type { Scrubber } from './damage/scrub/scrubber.ts'
+import { storeScrubber } from './damage/scrub/store-scrubber.ts'
+import { type MarkListener, Redispatch } from './dispatch/redispatch.ts'
+import { FeatureLevel } from './feature-level.ts'
+import { BlockCache } from './files/block-cache.ts'
+import { EntryChecksums } from './files/entry-checksums.ts'
+import { HandlePool } from './files/handle-pool.ts'
+import { QuickReads } from './files/quick-reads.ts'
+import { INDEX_FOLDER, QUEUES_FOLDER } from './files/store-layout.ts'
+import { IndexService } from './index/index-service.ts'
+import { AsyncLookup } from './read/async-lookup.ts'
+import { DamagedRecords } from './read/damaged-records.ts'
+import type { EntryAudit } from './read/entry-audit.ts'
 import type { MessageReader } from './read/message-reader.ts'
-import { countLimits } from './read/queue-records.ts'
-import type { CheckpointWriter } from './recovery/checkpoint-writer.ts'
+import { countLimits, QueueRecords } from './read/queue-records.ts'
+import { RecordLookup } from './read/record-lookup.ts'
+import { SealedRecords } from './read/sealed-records.ts'
+import { AbortFile } from './recovery/abort-file.ts'
+import { saveBatchMark } from './recovery/batch-mark.ts'
+import { CheckpointWriter } from './recovery/checkpoint-writer.ts'
+import { IndexCatchUp } from './recovery/index-catch-up.ts'
+import { LogGuard } from './recovery/log-guard.ts'
+import { MissingEntries } from './recovery/missing-entries.ts'
 import type { RecoveryReport } from './recovery/recovery.ts'
-import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
-import { salvagingSegments } from './recovery/segment-salvage.ts'
-import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
-import type { DueStep } from './retention/disk-watch.ts'
+import { summedPositions } from './recovery/recovery-positions.ts'
+import { StoreStart } from './recovery/store-start.ts'
+import { DiskWatch, type DueStep } from './retention/disk-watch.ts'
+import type { Keeper } from './retention/keeper.ts'
+import { RecordAges } from './retention/record-ages.ts'
 import type { ReserveFile } from './retention/reserve-file.ts'
-import { logSpaceOf, reservedMsOf } from './retention/retention-plan.ts'
-import { checkStoreFormat } from './store-format.ts'
-import { StoreParts } from './store-parts.ts'
+import { Retention } from './retention/retention.ts'
+import { deletesForSpace, logSpaceOf, reservedMsOf } from './retention/retention-plan.ts'
+import type { Segments } from './segments/segments.ts'
+import type { Tier } from './segments/tier.ts'
+import { StoreLifecycle } from './store-lifecycle.ts'
+import { storeLogFiles } from './store-log-files.ts'
+import type { StoreOwner } from './store-owner.ts'
+import { storeQueueLog } from './store-queue-log.ts'
+import { storeSegments } from './store-segments.ts'
+import { checkStoreSettings, type StoreSettings, undurableBytesOf } from './store-settings.ts'
 
-/**
- * Maximum duration of the last checkpoint: a longer one would delay the stop, and a start with
- * recovery takes no longer.
- */
-const LAST_CHECKPOINT_MS_MAX = 1500
-const PATIENT_CLOSE_MS = 600_000
-
-/** Warning for a store time ahead of the clock, because store times never decrease. */
-const AHEAD_TEXT =
-  'the store has messages from the future, so that new ones also get such times. If the clock is wrong now, correct it. If it was wrong ' +
-  'when they were stored, delays are right, but searches by time are not; run ternmq doctor for advice'
-
-/** The store of one broker: its start, its operations and its stop. */
-export class MessageStore extends StoreParts {
+/** The store of one broker. The constructor creates and connects its parts, and the methods are its operations. */
+export class MessageStore {
+  readonly settings: StoreSettings
+  readonly features: FeatureLevel
+  readonly log: CommitLog
+  readonly segments: Segments
+  readonly sealed: SealedRecords
+  readonly checksums: LogChecksums
+  readonly entryChecksums: EntryChecksums
+  readonly timeIndex: TimeIndex<ConsumeQueue>
+  readonly entryAudit: EntryAudit
+  readonly scrubber: Scrubber
+  readonly queues: ConsumeQueueTable
+  readonly index: IndexService | undefined
+  readonly reader: MessageReader
+  readonly search: AsyncLookup
+  /** Damaged records that readers have skipped. */
+  readonly damaged: DamagedRecords
+  readonly damage: LogDamage
+  readonly excerpts: LogExcerpts
+  readonly mender: LogMender
+  readonly logGuard: LogGuard
+  readonly deletions: TopicDeletions
+  readonly delayLevels: DelayLevels
+  readonly tagsCode: TagsCode
+  /** The machine's clock. Detects when the clock is set. */
+  readonly clock: WatchedClock
+  /** The source of `clock`. Times of files are those of the machine instead. */
+  readonly groupClock: GroupClock
+  readonly time: StoreClock
+  /** The argument of `opening`. */
+  owner: StoreOwner = {}
+  /** Set before `open` if the broker has a bucket. */
+  tier: Tier | undefined
+  /**
+   * Decides when messages that this machine has are confirmed. Set before `open` if slaves copy the
+   * log. Default: at once.
+   */
+  copyRule: CopyRule | undefined
   /** Set if the store is closed before its broker has begun. The next start must still know of a crash. */
   isUnused = false
   /** End of the messages that are as durable on this machine as the flush mode requires. */
   storedEnd = 0
-  /** Result of the recovery at the start. Set by `open`. */
-  recovery: RecoveryReport | undefined
-  #durability: Durability | undefined
-  #lock: DiskLock | undefined
-  #closing: Promise<void> | undefined
+  readonly #host: Host
+  readonly #logReader: LogReader
+  readonly #lookup: RecordLookup
+  readonly #records: QueueRecords
+  readonly #pipeline: AppendPipeline
+  readonly #checkpointer: CheckpointWriter
+  readonly #retention: Retention
+  readonly #intake: Intake
+  readonly #watch: DiskWatch
+  readonly #redispatch: Redispatch
+  readonly #missing: MissingEntries
+  readonly #lifecycle: StoreLifecycle
+  readonly #start: StoreStart
+
+  /** @throws MqError badSetting when sizes do not fit their formats */
+  // biome-ignore lint/complexity/noExcessiveLinesPerFunction: creates the parts, one after the other
+  constructor(
+    host: Host,
+    turn: Turn,
+    settings: StoreSettings,
+    groupClock: GroupClock = new GroupClock(host.clock),
+  ) {
+    checkStoreSettings(settings)
+    this.#host = host
+    this.settings = settings
+    this.features = new FeatureLevel(host, settings.rootDir)
+    const { clock, disk, log: logger } = host
+    this.groupClock = groupClock
+    this.clock = new WatchedClock(groupClock)
+    this.time = new StoreClock(this.clock)
+    this.clock.onSet(() => this.#pipeline.clockSet())
+    const { rootDir, index: shape } = settings
+    // a failed synchronous read is repeated asynchronously, and only then checked for lost data
+    const worn = new WornDisk(disk, logger, () => !quickReads.isReading)
+    const handles = new HandlePool(worn, settings.handlesMax)
+    const files = { disk: worn, handles }
+    const cache = new BlockCache(settings.cacheBytesMax)
+    const logFiles = storeLogFiles(worn, handles, settings)
+    const undurableBytesMax = undurableBytesOf(host.processBytes ?? host.memoryBytes)
+    this.log = new CommitLog(logFiles, settings.tailBytesMax, host.largeBuffers?.(), undurableBytesMax)
+    const log = this.log
+    const summedEnd = () => summedPositions(disk, rootDir, logger)
+    this.checksums = new LogChecksums({ clock, disk: worn, logger, rootDir, log, summedEnd })
+    this.entryChecksums = new EntryChecksums({ disk: worn, logger, rootDir, files: log.files })
+    const { checksums, entryChecksums } = this
+    const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)
+    const damage = new LogDamage(host, rootDir, log, this.checksums.suspects)
+    this.damage = damage
+    const segments = storeSegments(host, this, handles)
+    this.segments = segments
+    this.delayLevels = new DelayLevels(settings.delayLevels)
+    this.tagsCode = new TagsCode(this.delayLevels)
+    this.sealed = new SealedRecords(segments, this.tagsCode)
+    const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files, damage })
+    const logReader = new LogReader(log, cache, quickReads, settings.readLimits)
+    this.#logReader = logReader
+    const confirmedEnd = (): number => this.#pipeline.confirmedEnd
+    this.damaged = new DamagedRecords(logger)
+    const { damaged, sealed } = this
+    this.#lookup = new RecordLookup({ sealed, log, holes, damage, reader: logReader, damaged, confirmedEnd })
+    const messages = () => this.#records.messages
+    this.search = new AsyncLookup({
+      sealed,
+      messages,
+      log,
+      holes,
+      reader: logReader,
+      lookup: this.#lookup,
+      quick: quickReads,
+    })
+    this.timeIndex = new TimeIndex<ConsumeQueue>({
+      disk: worn,
+      rootDir,
+      logger,
+      slices: new WorkSlices(clock),
+      storedMsAt: (queue, offset) => this.search.storedMsAt(queue, offset),
+      isNeeded: (queue, span) => span.end > queue.localStart && !sealed.hasTimes(queue, span),
+    })
+    const queueLog = storeQueueLog(this, {
+      logger,
+      holes,
+      lookup: this.#lookup,
+      start: () => this.#start,
+      checkpointer: () => this.#checkpointer,
+      missing: () => this.#missing,
+    })
+    this.queues = new ConsumeQueueTable({
+      ...files,
+      dir: QUEUES_FOLDER.pathIn(rootDir),
+      fileBytes: settings.consumeQueueFileBytes,
+      log: queueLog,
+      cache,
+      quick: quickReads,
+      logger,
+      onAccessFailed: (error) => this.#watch.accessFailed(error),
+      beforeShortened: () => {
+        // a start only finds what has been stored before
+        if (this.isOpen) this.features.use(LONG_NAMES)
+      },
+    })
+    const queues = this.queues
+    this.index =
+      shape &&
+      new IndexService({
+        logFileBytes: settings.commitLogFileBytes,
+        disk: worn,
+        clock,
+        log: logger,
+        dir: INDEX_FOLDER.pathIn(rootDir),
+        shape,
+        checksums: entryChecksums,
+      })
+    const index = this.index
+    this.#pipeline = new AppendPipeline({
+      log,
+      queues,
+      index,
+      time: this.time,
+      turn,
+      logger,
+      appendsCrc: settings.appendsCrc,
+      syncWriteBytesMax: settings.syncWriteBytesMax,
+      undurableBytesMax,
+      onArrival: (queue) => this.owner.arrived?.(queue),
+      onRolledBack: () => {
+        if (!this.#pipeline.isCopy) this.deletions.rolledBack(host.log)
+        this.owner.rolledBack?.()
+      },
+      onExtendFailed: () => this.#watch.extendFailed(),
+      beforeWrite: () => this.#watch.beforeWrite(),
+      onWriteFailed: (error) => {
+        // earlier written data may be lost too, and the next datasync may be long in coming
+        if (this.log.isSuspect) this.#checkpointer.mark.set(this.log.durableEnd)
+        this.#watch.writeFailed(error)
+        this.copyRule?.failed?.(error)
+      },
+    })
+    this.#watch = new DiskWatch({
+      host,
+      settings,
+      log,
+      onChange: () => this.#intake.update(),
+      sortBytes: () => this.#retention.sortBytes,
+      onMeasured: (freeBytes, isRefusing) => this.#retention.measured(freeBytes, isRefusing),
+      ownsBlocks: () => !this.#pipeline.isCopy && !this.copyRule?.isRevocable,
+    })
+    const parts = { host, log, segments, queues, index, settings, checksums, entryChecksums }
+    const deletionsFrom = (): number => this.#retention.deletionsFrom
+    const keepConfirmed = (): void => this.copyRule?.keepConfirmed?.()
+    this.#checkpointer = new CheckpointWriter({
+      ...parts,
+      pipeline: this.#pipeline,
+      watch: this.#watch,
+      timeIndex: this.timeIndex,
+      beforePositions: () => {
+        keepConfirmed()
+        if (queues.hasBatches) saveBatchMark(disk, rootDir, this.features.state.used)
+      },
+      deletionsFrom,
+    })
+    const checkpointer = this.#checkpointer
+    const { inventory, queueEnds } = checkpointer
+    this.deletions = new TopicDeletions({
+      ...parts,
+      damage,
+      inventory,
+      queueEnds,
+      deletionsFrom,
+      before: keepConfirmed,
+    })
+    this.logGuard = new LogGuard({ host, worn, settings, holes, files: log.files, checkpointer })
+    this.#retention = new Retention({
+      endFile: () => this.#intake.isSound && this.#pipeline.endFile(),
+      host,
+      checkpointer,
+      store: this,
+      recordAges: new RecordAges({ store: this, storedMsAt: (offset) => this.#lookup.storedMsAt(offset) }),
+      beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
+      beforeFile: (end) => checksums.expire(end),
+      afterDeletion: () => checkpointer.roomMade(),
+      deleted: async () => {
+        damage.trim()
+        entryChecksums.expire()
+        await this.owner.deleted?.()
+        await inventory.expire(deletionsFrom(), new WorkSlices(clock))
+      },
+    })
+    const unsaved = new UnsavedCopy(disk, rootDir)
+    const rewriter = new LogRewriter(host, log, unsaved)
+    this.#intake = this.#makeIntake(rewriter)
+    const onMark: MarkListener = (queue, queueOffset) => this.owner.marked?.(queue, queueOffset)
+    this.#redispatch = new Redispatch({ queues, tagsCode: this.tagsCode, onCopiedMark: onMark })
+    const redispatch = this.#redispatch
+    this.#missing = new MissingEntries({
+      log,
+      damage,
+      queueLog,
+      checkpointedEnd: () => this.checkpointedEnd,
+      logger,
+      redispatch,
+      queues,
+    })
+    const reads = { ...parts, sealed, clock, damaged, redispatch, lookup: this.#lookup }
+    this.#records = new QueueRecords({
+      ...reads,
+      logger,
+      holes,
+      damage,
+      confirmedEnd,
+      reader: logReader,
+      tagsCode: this.tagsCode,
+      deletedEnd: (topic) => this.deletions.all.get(topic) ?? 0,
+    })
+    const { entryAudit, entryRepair } = this.#records
+    this.entryAudit = entryAudit
+    this.scrubber = storeScrubber({ ...reads, entryAudit, entryRepair, search: this.search })
+    this.reader = this.#records.reader(settings.readLimits, true)
+    const catchUp =
+      index &&
+      new IndexCatchUp({ index, damage, commitLog: log, redispatch, confirmedEnd, clock, log: logger })
+    checksums.onDamaged = (range) => holes.has(range.from) || damage.add(range)
+    this.excerpts = new LogExcerpts({ log, checksums, damage, holes })
+    this.mender = new LogMender({
+      log,
+      checksums,
+      damage,
+      damaged,
+      holes,
+      cache,
+      queues,
+      redispatch,
+      excerpts: this.excerpts,
+      deletions: this.deletions,
+      pipeline: this.#pipeline,
+      indexAgain: (from) => catchUp?.repeatFrom(from),
+      saveQueues: () => checkpointer.saveQueues(),
+      isOpen: () => this.isOpen,
+      spaceProblem: () => (this.#watch.isOnlyAboveLimit ? undefined : this.#watch.refusal),
+    })
+    const abort = new AbortFile(disk, rootDir, host)
+    this.#start = new StoreStart({
+      ...parts,
+      holes,
+      damage,
+      checkpointer,
+      tagsCode: this.tagsCode,
+      logGuard: this.logGuard,
+      abort,
+      unsaved,
+      pipeline: this.#pipeline,
+      onMark,
+      watchedTopics: () => this.owner.watchedTopics?.(),
+    })
+    this.#lifecycle = new StoreLifecycle(this, {
+      host,
+      handles,
+      abort,
+      rewriter,
+      catchUp,
+      checkpointer,
+      entryRepair,
+      pipeline: this.#pipeline,
+      retention: this.#retention,
+      intake: this.#intake,
+      watch: this.#watch,
+      start: this.#start,
+      onStored: (position) => this.#stored(position),
+    })
+  }
+
+  get keeper(): Keeper | undefined {
+    return this.owner.retentionRules
+  }
+
+  /** Whether messages stay for the time of the bucket. A replica that lacks its URL can still lead, so it keeps them too. */
+  get isTiered(): boolean {
+    return this.tier ? this.tier.isOn : this.owner.hasTieredGroup?.() === true
+  }
+
+  /** Whether a nearly full disk deletes messages before they expire. */
+  get deletesForSpace(): boolean {
+    return deletesForSpace(this.settings.retention, this.features.state)
+  }
+
+  /** Why messages are rejected now; undefined while they are accepted. */
+  get refusal(): string | undefined {
+    return this.#pipeline.refusal ?? this.#pipeline.groupRefusal
+  }
+
+  /** End offset of the last record that may be read. */
+  get confirmedEnd(): number {
+    return this.#pipeline.confirmedEnd
+  }
+
+  /** Log offset before which no crash or power loss takes anything back. */
+  get checkpointedEnd(): number {
+    return this.#checkpointer.notedOffset
+  }
+
+  /** Store time of the newest record. */
+  get lastStoreTimestampMs(): number {
+    return this.#pipeline.confirmedMs
+  }
+
+  /** Log offset from which on the records of topics without a retention setting exist. At most `log.minOffset`. */
+  get expiredEnd(): number {
+    return this.#retention.expiredEnd
+  }
 
   /**
    * Locks the store's folder, recovers the store and starts it.
@@ -63,46 +436,10 @@ export class MessageStore extends StoreParts {
     return runToEnd(this.opening())
   }
 
-  /**
-   * Like `open`, in steps. If they are given up, the folder is as after a kill, and unlocked.
-   * @param ownerSteps run after the recovery, before retention and other periodic work begin
-   */
-  *opening(ownerSteps?: Steps): Steps<RecoveryReport> {
-    const { disk, log: logger } = this.host
-    const { rootDir } = this.settings
-    const format = checkStoreFormat(this.host, rootDir)
-    if (this.settings.endsAt !== undefined) this.checkpointer.goBackTo(this.settings.endsAt)
-    const lostLog = this.logGuard.check(this.start.isFetching)
-    makeStoreDirs(this.host, this.settings, !this.abort.isThere && POSITIONS_FILE.existsIn(disk, rootDir))
-    this.#lock = disk.lockSync(LOCK_FILE.pathIn(rootDir))
-    try {
-      this.watch.prepareStart()
-      const hasLostSegments = yield* openingSegments(this.host, this)
-      const report = yield* this.start.recover(lostLog, format)
-      if (hasLostSegments) yield* salvagingSegments(this.host, this)
-      this.damaged.settled = SETTLED_DAMAGE_FILE.in(disk, rootDir).read() ?? []
-      yield* this.checksums.open(report.scannedFrom, this.settings.committedEnd === undefined)
-      this.watch.finishRecovery()
-      this.features.open(format, this.log.end)
-      this.logGuard.noteFolders()
-      if (ownerSteps) yield* ownerSteps
-      this.recovery = report
-    } finally {
-      if (!this.recovery) this.#releaseAll()
-    }
-    const { cut: _, ...summary } = this.recovery
-    logger.info(summary, 'store opened')
-    this.#durability = this.#makeDurability()
-    this.storedEnd = this.confirmedEnd
-    this.pipeline.open(this.#durability, this.copyRule)
-    const aheadMs = this.time.reportedAheadMs
-    if (aheadMs !== undefined) logger.warn({ aheadMs }, AHEAD_TEXT)
-    this.checkpointer.start()
-    this.retention.start()
-    this.catchUp?.start()
-    this.scrubber.start()
-    this.watch.start()
-    return this.recovery
+  /** Like `open`, in steps. If the caller abandons them, the folder is as after a kill, and unlocked. */
+  opening(owner: StoreOwner = {}): Steps<RecoveryReport> {
+    this.owner = owner
+    return this.#lifecycle.opening()
   }
 
   /**
@@ -115,17 +452,22 @@ export class MessageStore extends StoreParts {
 
   /** Whether `open` has succeeded, and `close` was not called. */
   get isOpen(): boolean {
-    return this.#durability !== undefined && !this.#closing
+    return this.#lifecycle.isOpen
+  }
+
+  /** Result of the recovery at the start. Undefined before `open`. */
+  get recovery(): RecoveryReport | undefined {
+    return this.#lifecycle.recovery
   }
 
   /** See `CheckpointWriter.failure`. */
   get checkpointFailure(): CheckpointWriter['failure'] {
-    return this.checkpointer.failure
+    return this.#checkpointer.failure
   }
 
   /** Confirms everything before `position`; for `copyRule`. */
   confirm(position: number): void {
-    this.pipeline.confirm(position)
+    this.#pipeline.confirm(position)
   }
 
   /**
@@ -133,34 +475,34 @@ export class MessageStore extends StoreParts {
    * producers so; for `copyRule`.
    */
   confirmUncopied(position: number): void {
-    this.pipeline.answerUnconfirmed(position, 'replicaTimeout')
-    this.pipeline.confirm(position)
+    this.#pipeline.answerUnconfirmed(position, 'replicaTimeout')
+    this.#pipeline.confirm(position)
   }
 
   /** Like `confirmUncopied`, but consumers get the messages only after `confirm`. */
   answerUncopied(position: number): void {
-    this.pipeline.answerUnconfirmed(position, 'replicaTimeout')
+    this.#pipeline.answerUnconfirmed(position, 'replicaTimeout')
   }
 
   /** See `AppendPipeline.groupRefusal`. @param space given if the reason is about disks */
   refuseForGroup(reason: string | undefined, space?: SpaceLeft): void {
-    this.pipeline.groupRefusal = reason && reason + (space ? this.retention.advice : '')
-    this.intake.groupSpace = space
+    this.#pipeline.groupRefusal = reason && reason + (space ? this.#retention.advice : '')
+    this.#intake.groupSpace = space
   }
 
   /** See `AppendPipeline.copied`. */
   get copied(): AppendPipeline['copied'] {
-    return this.pipeline.copied
+    return this.#pipeline.copied
   }
 
   /** Log offset of the last confirmed record; -1 when there is none. */
   get lastRecordAt(): number {
-    return this.pipeline.confirmedRecordAt
+    return this.#pipeline.confirmedRecordAt
   }
 
   /** From now on, only `LogCopier` can append. */
   refuseOwn(): void {
-    this.pipeline.isCopy = true
+    this.#pipeline.isCopy = true
   }
 
   /** Why `LogCopier` takes nothing. On a full disk it continues if only later records can free space. */
@@ -173,10 +515,13 @@ export class MessageStore extends StoreParts {
     const { checksums, damage, damaged, log } = this
     this.refuseOwn()
     return new LogCopier({
-      ...{ log, checksums, damage },
-      pipeline: this.pipeline,
-      redispatch: this.redispatch,
-      admit: (append) => (this.copyRefusal === this.refusal ? append() : this.intake.despiteFullDisk(append)),
+      log,
+      checksums,
+      damage,
+      pipeline: this.#pipeline,
+      redispatch: this.#redispatch,
+      admit: (append) =>
+        this.copyRefusal === this.refusal ? append() : this.#intake.despiteFullDisk(append),
       isDeleted: (record) => this.deletions.isDeleted(record),
       onDamaged: ({ bytes, count, physicalOffset, queueId, queueOffset, reason, topic }) =>
         damaged.note({ topic, queueId, queueOffset, count, physicalOffset, bytes, reason }),
@@ -189,10 +534,10 @@ export class MessageStore extends StoreParts {
     return new LogFollower({
       log,
       time,
-      pipeline: this.pipeline,
-      redispatch: this.redispatch,
-      intake: this.intake,
-      mark: this.checkpointer.mark,
+      pipeline: this.#pipeline,
+      redispatch: this.#redispatch,
+      intake: this.#intake,
+      mark: this.#checkpointer.mark,
     })
   }
 
@@ -200,17 +545,17 @@ export class MessageStore extends StoreParts {
   get expiredQueues(): ExpiredQueues {
     return new ExpiredQueues({
       store: this,
-      logger: this.host.log,
+      logger: this.#host.log,
       queues: this.queues,
       clock: this.clock,
-      save: () => this.checkpointer.saveQueues(),
+      save: () => this.#checkpointer.saveQueues(),
     })
   }
 
   /** Moves the empty log to the offset at which that of another machine begins. */
   beginAt(offset: number): void {
     this.log.open(offset, offset)
-    this.pipeline.confirmedEnd = offset
+    this.#pipeline.confirmedEnd = offset
     this.storedEnd = offset
   }
 
@@ -220,94 +565,85 @@ export class MessageStore extends StoreParts {
     this.beginAt(end)
   }
 
-  /** See `AppendPipeline.append`. */
-  append(draft: MessageDraft, waiter: AppendWaiter | undefined, token: number): number {
-    return this.pipeline.append(draft, waiter, token)
+  /**
+   * See `AppendPipeline.append`.
+   * @param priority Default: a full disk refuses the record
+   */
+  append(
+    draft: MessageDraft,
+    waiter: AppendWaiter | undefined,
+    token: number,
+    priority?: AppendPriority,
+  ): number {
+    if (priority === undefined || this.refusal === undefined)
+      return this.#pipeline.append(draft, waiter, token)
+    return this.#appendWith(priority, draft, waiter, token)
+  }
+
+  /** This is a method of its own, because V8 would allocate the context of its closure for each call of `append`. */
+  #appendWith(
+    priority: AppendPriority,
+    draft: MessageDraft,
+    waiter: AppendWaiter | undefined,
+    token: number,
+  ): number {
+    return this.withPriority(priority, () => this.#pipeline.append(draft, waiter, token))
+  }
+
+  /** Gives a priority to all appends of a function. */
+  withPriority<Result>(priority: AppendPriority | undefined, append: () => Result): Result {
+    return priority === undefined ? append() : this.#intake.withPriority(priority, append)
+  }
+
+  /** The priority of waiting records that hold their log file only if a full disk deletes nothing. */
+  priorityIfHoldingLog(step: DueStep): AppendPriority | undefined {
+    return this.refusal === undefined || this.deletesForSpace ? undefined : step
+  }
+
+  /** @throws MqError notWritable if a dead letter of this size would take the space for acks, also at slaves */
+  requireSpaceToCopy(bodyBytes: number): void {
+    if (this.#watch.lacksSpaceToCopy(bodyBytes))
+      throw new MqError('notWritable', this.refusal ?? 'the disk is nearly full')
   }
 
   /** See `AppendPipeline.appendAccepted`. */
   appendAccepted(draft: MessageDraft, waiter: AppendWaiter): number {
-    return this.pipeline.appendAccepted(draft, waiter, 0)
-  }
-
-  /** Like `append`, also above diskSpaceWarningLevelRatio: for a copy that lets old files be deleted. */
-  appendToFreeSpace(draft: MessageDraft, waiter: AppendWaiter, token: number): number {
-    const append = (): number => this.pipeline.append(draft, waiter, token)
-    return this.watch.isOnlyAboveLimit ? this.intake.despiteFullDisk(append) : append()
+    return this.#pipeline.appendAccepted(draft, waiter, 0)
   }
 
   /** See `DiskWatch.isOutOfSpace`. */
   get isOutOfSpace(): boolean {
-    return this.watch.isOutOfSpace
+    return this.#watch.isOutOfSpace
   }
 
   /** Blocks for the journal of the tables. */
   get journalReserve(): Pick<ReserveFile, 'moveTo' | 'sizeBytes'> {
-    return this.watch.journalReserve
+    return this.#watch.journalReserve
   }
 
-  /** Whether this machine can write the records of `appendEnding`. */
+  /** Whether this machine can write records with the priority `ending`. */
   get hasSomeSpace(): boolean {
-    return this.intake.isSound && this.watch.hasSomeSpace
+    return this.#intake.isSound && this.#watch.hasSomeSpace
   }
 
-  /**
-   * Like `append`, as long as the disks have some space, also those of a Raft group: for a few small records that end
-   * what holds up consumers.
-   */
-  appendEnding(draft: MessageDraft, waiter: AppendWaiter): number {
-    const append = (): number => this.pipeline.append(draft, waiter, 0)
-    if (this.refusal === undefined || !this.hasSomeSpace) return append()
-    return this.intake.despiteFullDisk(() => this.intake.despiteFullGroup('hasSomeSpace', append))
-  }
-
-  /** Whether this machine refuses messages, but can write the records of `appendForPop`. */
+  /** Whether this machine refuses messages, but can write records with the priority `consuming`. */
   get hasSpareSpace(): boolean {
-    return this.intake.isSound && this.watch.hasSpareSpace
+    return this.#intake.isSound && this.#watch.hasSpareSpace
   }
 
   /** See `DiskWatch.isSpareSpaceLow`. */
   get isSpareSpaceLow(): boolean {
-    return this.watch.isSpareSpaceLow
-  }
-
-  /**
-   * Like `append`, as long as the disks have spare space, also those of a Raft group: for the receipts, retries and dead
-   * letters of pops, without which consumers could not drain a full broker.
-   */
-  appendForPop(draft: MessageDraft, waiter: AppendWaiter | undefined, token: number): number {
-    if (this.refusal === undefined) return this.append(draft, waiter, token)
-    const append = (): number =>
-      this.intake.despiteFullGroup('hasSpareSpace', () => this.append(draft, waiter, token))
-    return this.hasSpareSpace ? this.intake.despiteFullDisk(append) : append()
-  }
-
-  /** Like `appendForPop`, but leaves more space for acks, also at slaves. */
-  appendDeadLetter(draft: MessageDraft, waiter: AppendWaiter): number {
-    if (this.watch.lacksSpaceToCopy(draft.bodyEnd - draft.bodyAt))
-      throw new MqError('notWritable', this.refusal ?? 'the disk is nearly full')
-    return this.appendForPop(draft, waiter, 0)
-  }
-
-  /** Runs appends also above diskSpaceWarningLevelRatio: for due messages that hold their space until they are copied. */
-  passDue<Result>(step: DueStep, append: () => Result): Result {
-    const inGroup = (): Result => this.intake.despiteFullGroup('hasSpareSpace', append)
-    return this.watch.hasSpaceFor(step) ? this.intake.despiteFullDisk(inGroup) : inGroup()
-  }
-
-  /** Like `passDue`, for records that hold their log file only if a full disk deletes nothing. */
-  appendIfHoldingLog<Result>(step: DueStep, append: () => Result): Result {
-    return this.refusal === undefined || this.deletesForSpace ? append() : this.passDue(step, append)
+    return this.#watch.isSpareSpaceLow
   }
 
   /** See `AppendPipeline.stage`. */
   stage(size: StagedSize): StagedRecords {
-    return this.pipeline.stage(size)
+    return this.#pipeline.stage(size)
   }
 
   /** See `AppendPipeline.appendStaged`. */
   appendStaged(staged: StagedRecords, waiter: AppendWaiter | undefined): number[] {
-    return this.pipeline.appendStaged(staged, waiter)
+    return this.#pipeline.appendStaged(staged, waiter)
   }
 
   /**
@@ -316,12 +652,12 @@ export class MessageStore extends StoreParts {
    * @param isChecking whether it skips damaged records. If not, the caller iterates with `FoundRecords`
    */
   makeReader(countMax: number, isChecking = false): MessageReader {
-    return this.records.reader(countLimits(countMax), isChecking)
+    return this.#records.reader(countLimits(countMax), isChecking)
   }
 
   /** Whether the record of this offset is known to be lost. It was counted and logged then. */
   isRecordLost(queue: ConsumeQueue, queueOffset: number): boolean {
-    return this.records.entryRepair.isRecordLost(queue, queueOffset)
+    return this.#records.entryRepair.isRecordLost(queue, queueOffset)
   }
 
   /**
@@ -330,7 +666,7 @@ export class MessageStore extends StoreParts {
    * @throws the disk's error
    */
   repair(queue: ConsumeQueue, queueOffset: number): Promise<void> {
-    return this.records.entryRepair.repair(queue, queueOffset)
+    return this.#records.entryRepair.repair(queue, queueOffset)
   }
 
   /**
@@ -338,27 +674,27 @@ export class MessageStore extends StoreParts {
    * @throws AwaitsRepair
    */
   noteDamaged(queue: ConsumeQueue, queueOffset: number, reason: string): void {
-    this.records.entryRepair.markLost(queue, queueOffset, reason || 'there is no record')
+    this.#records.entryRepair.markLost(queue, queueOffset, reason || 'there is no record')
   }
 
   /** Store time of a message appended now, in ms since 1970. */
   get nextStoreTimestampMs(): number {
-    return this.pipeline.nextStoreMs
+    return this.#pipeline.nextStoreMs
   }
 
   /** See `AppendPipeline.renewStoreTime`. */
   renewStoreTime(): void {
-    this.pipeline.renewStoreTime()
+    this.#pipeline.renewStoreTime()
   }
 
   /** See `AppendPipeline.reserve`. */
   reserve(bytes: number): void {
-    this.pipeline.reserve(bytes)
+    this.#pipeline.reserve(bytes)
   }
 
   /** See `MessageLookup.at`. */
   recordAt(physicalOffset: number): Buffer | undefined {
-    return this.records.messages.at(physicalOffset)
+    return this.#records.messages.at(physicalOffset)
   }
 
   /** Like `recordAt`, for starts, sends and the topics that stay on the disk. A remote record can count as missing. */
@@ -373,7 +709,7 @@ export class MessageStore extends StoreParts {
    * @throws AwaitsRepair
    */
   recordOf(queue: ConsumeQueue, queueOffset: number): Buffer | undefined {
-    return this.records.recordOf(queue, queueOffset)
+    return this.#records.recordOf(queue, queueOffset)
   }
 
   /**
@@ -382,7 +718,7 @@ export class MessageStore extends StoreParts {
    * @returns undefined otherwise; use `loadRecord` then
    */
   recordInMemory(physicalOffset: number, bytes: number): Buffer | undefined {
-    return this.logReader.inTail(physicalOffset, bytes)
+    return this.#logReader.inTail(physicalOffset, bytes)
   }
 
   /**
@@ -396,17 +732,17 @@ export class MessageStore extends StoreParts {
 
   /** Store time of the record of a queue entry; undefined when the log does not have it. */
   storedMsOf(entry: EntryFields): number | undefined {
-    return this.lookup.storedMsOf(entry)
+    return this.#lookup.storedMsOf(entry)
   }
 
   /** Store time of the record that begins at a log offset, if there is one. */
   storedMsAt(offset: number): number | undefined {
-    return this.lookup.storedMsAt(offset)
+    return this.#lookup.storedMsAt(offset)
   }
 
   /** Store time of the oldest record; undefined when there is none. */
   earliestStoredMs(): number | undefined {
-    return this.lookup.earliestStoredMs()
+    return this.#lookup.earliestStoredMs()
   }
 
   /**
@@ -414,13 +750,13 @@ export class MessageStore extends StoreParts {
    * that was stored later follows soon after it.
    */
   logOffsetByTime(timestampMs: number): number {
-    const offset = this.lookup.logOffsetByTime(timestampMs)
+    const offset = this.#lookup.logOffsetByTime(timestampMs)
     return offset > this.log.minOffset ? offset : this.expiredEnd
   }
 
   /** See `StoreStart.keepUpTo`. */
   keepUpTo(topic: string, queueId: number, queueOffset: number): void {
-    this.start.keepUpTo({ topic, queueId }, queueOffset, this.recovery?.lostCountMax ?? 0)
+    this.#start.keepUpTo({ topic, queueId }, queueOffset, this.recovery?.lostCountMax ?? 0)
   }
 
   /**
@@ -433,12 +769,12 @@ export class MessageStore extends StoreParts {
 
   /** Frees the space of expired and deleted messages now, at any hour. Returns the number of deleted log files. */
   deleteExpired(): Promise<number> {
-    return this.retention.run(true)
+    return this.#retention.run(true)
   }
 
   /** Store time before which records have outlived a retention. Time that a wrong clock may have added does not count. */
   expiryTime(retentionMs: number): number {
-    return this.retention.expiryTime(retentionMs)
+    return this.#retention.expiryTime(retentionMs)
   }
 
   /** Time for which a topic without a setting keeps its messages. */
@@ -452,13 +788,13 @@ export class MessageStore extends StoreParts {
 
   /** Called when `tier` has new history, or a new refusal. */
   tierChanged(): void {
-    this.intake.update()
-    this.retention.hurry()
+    this.#intake.update()
+    this.#retention.hurry()
   }
 
   /** See `Retention.needsSpace`. */
   get needsSpace(): boolean {
-    return this.retention.needsSpace
+    return this.#retention.needsSpace
   }
 
   /**
@@ -466,101 +802,42 @@ export class MessageStore extends StoreParts {
    * @throws the disk's error
    */
   diskSpace(): DiskSpace {
-    return logSpaceOf(this.host.disk, this.settings)
+    return logSpaceOf(this.#host.disk, this.settings)
   }
 
   /** Used share of the disk, 0 to 1. */
   diskUsedRatio(): number {
-    return this.retention.usedRatio()
+    return this.#retention.usedRatio()
   }
 
-  /**
-   * Syncs the log and the owner's tables, and notes that in the store. After that, a reboot loses nothing confirmed, even
-   * if `close` does not finish. The owner must confirm nothing more to its clients. Waits at most `syncFlushTimeoutMs`.
-   * @param syncTables resolves with whether they are durable
-   */
-  async markSynced(syncTables: () => Promise<boolean>): Promise<void> {
-    // the next start must still know of an earlier crash
-    if (!this.isOpen || (this.isUnused && !this.recovery?.wasSynced)) return
-    const mark = async (): Promise<void> => {
-      await this.checkpointer.syncLog(this.log.writtenEnd)
-      if (this.isOpen && (await syncTables()) && this.isOpen) await this.abort.markSynced()
-    }
-    await succeedsWithin(this.host, this.settings.syncFlushTimeoutMs, mark())
+  /** Makes all confirmed messages durable before a stop: see `StoreLifecycle.markSynced`. */
+  markSynced(syncTables: () => Promise<boolean>): Promise<void> {
+    return this.#lifecycle.markSynced(syncTables)
   }
 
-  /**
-   * Finishes all work, makes everything durable and unlocks the folder. Waits for a disk that hangs
-   * for at most `syncFlushTimeoutMs`, and 1.5 s more for the last checkpoint; the next start
-   * recovers then.
-   * @param isPatient for a tool whose result is the checkpoint: it waits for minutes instead
-   */
+  /** Finishes all work, makes everything durable and unlocks the folder: see `StoreLifecycle.close`. */
   close({ isPatient = false } = {}): Promise<void> {
-    this.#closing ??= this.#close(isPatient)
-    return this.#closing
+    return this.#lifecycle.close(isPatient)
   }
 
-  async #close(isPatient: boolean): Promise<void> {
-    this.watch.stop()
-    this.retention.stop()
-    this.catchUp?.stop()
-    this.records.entryRepair.stop()
-    if (this.recovery) this.damage.tryToSave()
-    this.intake.close()
-    const drainMs = isPatient ? PATIENT_CLOSE_MS : this.settings.syncFlushTimeoutMs
-    const isDrained = await succeedsWithin(
-      this.host,
-      drainMs,
-      Promise.all([
-        this.pipeline.drain(),
-        this.retention.stopped(),
-        this.scrubber.stop(),
-        this.segments.stop(),
-      ]),
-    )
-    if (!isDrained) this.pipeline.answerUnconfirmed(this.log.writtenEnd, 'flushTimeout')
-    this.rewriter.stop()
-    this.#durability?.stop()
-    // with very many queues a checkpoint takes long: recovering at the next start is faster
-    const checkpointMs = isPatient ? drainMs : Math.min(drainMs, LAST_CHECKPOINT_MS_MAX)
-    const isClean = isDrained && (await succeedsWithin(this.host, checkpointMs, this.checkpointer.stop()))
-    this.checkpointer.abandon()
-    try {
-      if (isClean && (!this.isUnused || this.recovery?.wasCleanStop)) this.abort.remove()
-    } catch (error) {
-      this.host.log.error(
-        { error: messageOf(error) },
-        'could not mark the stop as clean; the next start recovers the store',
-      )
-    }
-    if (!isClean)
-      this.host.log.error({}, 'stopped without a last checkpoint; the next start recovers the store')
-    this.#releaseAll()
-  }
-
-  #releaseAll(): void {
-    this.index?.close()
-    this.timeIndex.close()
-    this.segments.close()
-    this.handles.closeAll()
-    this.#lock?.release()
-  }
-
-  #makeDurability(): Durability {
-    return durabilityFor(this.settings, this.log, this.host.clock, {
-      confirmed: (position) => this.#stored(position),
-      late: (position) => this.pipeline.answerUnconfirmed(position, 'flushTimeout'),
-      failed: (error) => {
-        this.intake.diskFailed(error, () => this.#durability?.written(this.log.writtenEnd))
-        this.copyRule?.failed?.(error)
-      },
+  #makeIntake(rewriter: LogRewriter): Intake {
+    return new Intake({
+      logger: this.#host.log,
+      log: this.log,
+      pipeline: this.#pipeline,
+      rewriter,
+      mark: this.#checkpointer.mark,
+      fullDisk: () => this.#watch.refusalWith(this.#retention),
+      fenced: () => this.tier?.refusal,
+      onRefusal: () => this.copyRule?.refuses?.(),
+      space: this.#watch,
     })
   }
 
   #stored(position: number): void {
     this.storedEnd = position
-    if (this.tier || this.keeper?.needsSpareSpace) this.watch.checkIfGrown()
+    if (this.tier || this.keeper?.needsSpareSpace) this.#watch.checkIfGrown()
     if (this.copyRule) this.copyRule.stored(position)
-    else this.pipeline.confirm(position)
+    else this.#pipeline.confirm(position)
   }
 }

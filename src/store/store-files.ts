@@ -12,6 +12,7 @@ import { INVENTORY_FILE } from './consume-queue/queue-inventory.ts'
 import { TIME_INDEX_FOLDER } from './consume-queue/time-index.ts'
 import { EXPIRED_FOLDER, TRUNCATION_FILE } from './copy/log-truncation.ts'
 import { REPLACED_FOLDER } from './copy/replaced-files.ts'
+import { SCRUB_FILE } from './damage/scrub/scrubber.ts'
 import { ENTRY_CHECKSUMS_FOLDER } from './files/entry-checksums.ts'
 import {
   INDEX_FOLDER,
@@ -28,7 +29,6 @@ import { CHECKPOINT_FILE } from './recovery/rocketmq-checkpoint.ts'
 import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { AGES_FILE } from './retention/ages-note.ts'
 import { JOURNAL_RESERVE_FILE, RESERVE_FILE, START_RESERVE_FILE } from './retention/reserve-file.ts'
-import { SCRUB_FILE } from './damage/scrub/scrubber.ts'
 import { MANIFEST_FOLDER, RUNS_FOLDER } from './segments/segment-files.ts'
 import { FORMAT_FILE } from './store-format.ts'
 

@@ -26,7 +26,10 @@ interface Store {
 export function storeSegments(host: Host, store: Store, handles: HandlePool): Segments {
   const { damage, features, log, settings } = store
   return new Segments({
-    ...{ host, handles, log, place: settings },
+    host,
+    handles,
+    log,
+    place: settings,
     deletedEnd: (topic) => store.deletions.all.get(topic),
     reaches: ({ queueId, topic }, offset) => store.queues.reaches(topic, queueId, offset),
     hasReplicas: () => damage.hasReplicas(),

@@ -7,6 +7,8 @@ import { MqError } from '../base/errors.ts'
 import { runToEnd } from '../base/steps.ts'
 import { waitUntil } from '../base/wait-until.ts'
 import type { Broker } from '../broker/broker.ts'
+import type { PasswordTable } from '../broker/tables/lifecycle/password-feature.ts'
+import { passwordTablesOf } from '../broker/tables/lifecycle/password-feature.ts'
 import { textsOf } from '../broker/tables/metadata/journal-lines.ts'
 import { isLineOf } from '../broker/tables/metadata/metadata.ts'
 import { RecordScan } from '../protocol/message/record-scan.ts'
@@ -92,7 +94,8 @@ export class ArchivedRest {
   }
 
   async #takeTables(areNewer: boolean): Promise<void> {
-    const { devices, host, tableCopies, tables } = this.#broker
+    const { features, host, tableCopies } = this.#broker
+    const { tables } = this.#broker.metadata
     const { deletedTopics } = await readBase(this.#objects.bucket, this.#snapshot)
     const isJournal = (path: string): boolean => path.startsWith(JOURNAL_FOLDER.pattern)
     const paths = new Set(tables.map(({ fileName }) => `config/${fileName}`))
@@ -105,7 +108,7 @@ export class ArchivedRest {
     const kept = tables.filter((table) =>
       hasHiddenHashes(table, files.get(`config/${table.fileName}`), lines),
     )
-    if (kept.includes(devices.passwords)) this.#takeDevices(files)
+    for (const table of passwordTablesOf(features)) if (kept.includes(table)) this.#takeNames(table, files)
     for (const { fileName } of kept) {
       files.delete(`config/${fileName}`)
       host.log.warn(
@@ -123,8 +126,7 @@ export class ArchivedRest {
   }
 
   /** Takes all but the hashes: names, deletions, and whether logins are required. */
-  #takeDevices(files: ReadonlyMap<string, Buffer>): void {
-    const { passwords } = this.#broker.devices
+  #takeNames(passwords: PasswordTable, files: ReadonlyMap<string, Buffer>): void {
     const open = [...files].map(([path, content]) => ({
       path,
       bytes: content.length,

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RELEASE, TOPIC_RULES } from '../base/release.ts'
+import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
 import { OPERATOR } from '../modules/amqp/model/types/clients.ts'
 import { TestHosts, testMessage } from '../modules/amqp/test-kit/test-hosts.ts'
 import { TestPops } from '../modules/rocketmq/test-kit/test-pops.ts'
-import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
 import { dlqTopicOf, SystemTopic } from '../protocol/model/names.ts'
 import { LOCAL_MARK, REMOTE_STORAGE } from '../protocol/model/remote-storage.ts'
 import { encodeTablesSync, takeTableSync } from '../replication/replica-tables.ts'
@@ -264,7 +264,7 @@ describe('A topic with remote.storage.enable=false', () => {
     const [run = assert.fail()] = tier.store.segments.runsOf({ topic: DEAD, queueId: 0 })
     tier.broker.policies.delete('home')
     const cut = { ...run.segment, runs: partOf(run, 1, 2) }
-    assert.deepEqual([run.segment, cut].map(tier.broker.keeper.rules().mayHaveLocal), [false, true])
+    assert.deepEqual([run.segment, cut].map(tier.broker.retention.keeper.rules().mayHaveLocal), [false, true])
   })
 
   it('needs no new stand-ins after a restart', async () => {

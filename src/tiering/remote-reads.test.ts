@@ -1,17 +1,19 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { OPERATOR } from '../modules/amqp/model/types/clients.ts'
-import { TestHosts, testMessage } from '../modules/amqp/test-kit/test-hosts.ts'
-import { queueEndAt } from '../broker/topics/offsets/log-epochs.ts'
-import { storedMsAt } from '../broker/topics/offsets/stored-time.ts'
 import { PLAIN_RULES } from '../broker/queues/model/queue-rules.ts'
-import { PERMIT_ALL } from '../modules/mqtt/model/types/permit.ts'
-import { LiteFixture } from '../modules/rocketmq/test-kit/test-lite.ts'
-import { TestPops, waiterOf } from '../modules/rocketmq/test-kit/test-pops.ts'
 import { TestProducers } from '../broker/test-kit/test-producers.ts'
 import { messageWith, TestReceiver, textOf } from '../broker/test-kit/test-queues.ts'
 import { putRecord, readRecords } from '../broker/test-kit/test-retention.ts'
+import { queueEndAt } from '../broker/topics/offsets/log-epochs.ts'
+import { storedMsAt } from '../broker/topics/offsets/stored-time.ts'
+import { OPERATOR } from '../modules/amqp/model/types/clients.ts'
+import { TestHosts, testMessage } from '../modules/amqp/test-kit/test-hosts.ts'
+import { mqttModel } from '../modules/mqtt/model/mqtt-model.ts'
+import { PERMIT_ALL } from '../modules/mqtt/model/types/permit.ts'
 import { TestLink, topicMessage } from '../modules/mqtt/test-kit/test-sessions.ts'
+import { rocketmqModel } from '../modules/rocketmq/model/rocketmq-model.ts'
+import { LiteFixture } from '../modules/rocketmq/test-kit/test-lite.ts'
+import { TestPops, waiterOf } from '../modules/rocketmq/test-kit/test-pops.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 const queueOf = ({ store }: TestTier, topic = 'orders') => store.queues.queue(store.topic(topic), 0)
@@ -27,14 +29,15 @@ describe('consumers of remote messages', () => {
       const reads = tier.setReads({ fault: 'failed', delayMs })
       const { request } = new TestPops(tier.test, { invisibleMs: 600_000 })
       const told: string[] = []
-      for (const waitMs of [0, 20_000]) tier.broker.popRequests.pop(request, waitMs, waiterOf(1, told))
+      for (const waitMs of [0, 20_000])
+        tier.broker.feature(rocketmqModel).popRequests.pop(request, waitMs, waiterOf(1, told))
       await tier.clock.settle()
       assert.deepEqual(told, ['1 messages'])
       await tier.clock.advance(21_000)
       assert.ok(reads.count <= 22 && tier.problems.length <= 22)
       tier.setReads({ delayMs: 50 })
       await tier.clock.advance(45_000)
-      tier.broker.popRequests.pop(request, 0, waiterOf(1, told))
+      tier.broker.feature(rocketmqModel).popRequests.pop(request, 0, waiterOf(1, told))
       await tier.clock.advance(500)
       assert.deepEqual(told, ['1 messages', 'none', '5 messages'])
     })
@@ -58,7 +61,7 @@ describe('consumers of remote messages', () => {
     await tier.clock.advance(70_000)
     assert.deepEqual(await tier.bodies('%RETRY%billing_orders'), ['orders-2', 'orders-0'])
     tier = await tier.restart()
-    await tier.done(tier.broker.pops.deadLetters.move(dead ?? assert.fail()))
+    await tier.done(tier.broker.feature(rocketmqModel).pops.deadLetters.move(dead ?? assert.fail()))
     assert.deepEqual(await tier.bodies('%DLQ%billing'), ['orders-1'])
   })
 
@@ -93,7 +96,7 @@ describe('consumers of remote messages', () => {
   it('resume sessions in an outage, and send their backlog and retained messages afterwards [sweep]', async () => {
     let tier = new TestTier()
     const connect = async (name: string, filter: string) => {
-      const link = new TestLink(tier.broker.sessions, name)
+      const link = new TestLink(tier.broker.feature(mqttModel).sessions, name)
       await tier.clock.advance(10)
       link.client.resume()
       link.subscribe(filter)
@@ -102,7 +105,7 @@ describe('consumers of remote messages', () => {
     await connect('away', 'a')
     tier = await tier.restart()
     await tier.clock.advance(100)
-    tier.broker.sessions.publish(topicMessage('a', 'kept'), 1, true, {
+    tier.broker.feature(mqttModel).sessions.publish(topicMessage('a', 'kept'), 1, true, {
       clientId: '',
       user: '',
       address: '',

@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ConsumeProgress } from '../modules/rocketmq/model/admin/consume-progress.ts'
-import { storeInfo } from '../broker/admin/runtime-info.ts'
 import { TierChecks } from '../broker/admin/reports/tier-checks.ts'
+import { storeInfo } from '../broker/admin/runtime-info.ts'
+import { ConsumeProgress } from '../modules/rocketmq/model/admin/consume-progress.ts'
 import { tierInfoOf } from '../protocol/body/tier-reports.ts'
 import { TestTier } from './test-kit/test-tier.ts'
 
 describe('the reports of a broker with a bucket', () => {
   it('count remote bytes as live, but not as disk space, and need no request', async () => {
     const tier = new TestTier()
-    const { sizes } = tier.broker
+    const { sizes } = tier.broker.retention
     await tier.send('T', 300)
     const { liveBytes } = await tier.done(sizes.ofTopic('T'))
     await tier.offload()
@@ -17,8 +17,8 @@ describe('the reports of a broker with a bucket', () => {
     const all = await tier.done(sizes.ofStore())
     assert.deepEqual(all.topics.get('T'), { liveBytes, remoteBytes: liveBytes, deadBytes: 0 })
     assert.deepEqual(tier.status.requests, requests)
-    await tier.done(tier.broker.holders.update())
-    assert.match(tier.broker.holders.text, /messages: topic filler /)
+    await tier.done(tier.broker.retention.holders.update())
+    assert.match(tier.broker.retention.holders.text, /messages: topic filler /)
     assert.equal(all.deadBytes, 0)
   })
 
@@ -45,7 +45,7 @@ describe('the reports of a broker with a bucket', () => {
     assert.deepEqual(await causes(), ['the compacted topic C'])
     await tier.send('T', 100)
     assert.deepEqual(await causes(), ['the compacted topic C'])
-    t.mock.getter(tier.broker.keeper, 'canSortUndecided', () => false)
+    t.mock.getter(tier.broker.retention.keeper, 'canSortUndecided', () => false)
     assert.deepEqual(await causes(), ['an open transaction', 'the compacted topic C'])
   })
 

@@ -6,15 +6,15 @@ import { connect } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
-import { offerNamed, offers } from '#ternmq/admin/calls/offers.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import type { Fields, Schema } from '#ternmq/dashboard/api/fields.ts'
 import { openApiDocument } from '#ternmq/dashboard/api/openapi.ts'
-import { results } from '#ternmq/dashboard/api/results.ts'
 import { MACHINES } from '#ternmq/protocol/catalogue/machines.ts'
 import { OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
+import { api, offeredTools, offers } from '#ternmq/server/offers.ts'
+import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
@@ -30,7 +30,7 @@ interface Answer {
   readonly present?: { readonly about: string; readonly rows: readonly Json[] }
 }
 
-const document = JSON.parse(JSON.stringify(openApiDocument('1')))
+const document = JSON.parse(JSON.stringify(openApiDocument(api, '1')))
 
 /** A schema with the fields of those that it refers to. */
 function resolved(schema: Schema): Schema {
@@ -69,6 +69,7 @@ function callerOf(client: Client): (words: string, options?: Json) => Promise<An
     client,
     user: undefined,
     dialects: DIALECTS,
+    modules: offeredTools,
     clock: new RealClock(),
     reach: async () => undefined,
   }
@@ -322,9 +323,12 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
   await t.test('in a catalogue', callOperations)
 
   assert.deepEqual([...problems], [])
-  assert.deepEqual(Object.keys(results).sort(), offers.map(({ words }) => words).sort())
-  const described = Object.entries(results).flatMap(([words, parts]) =>
-    Object.keys(parts).map((part) => `${words} ${part}`),
+  assert.deepEqual(
+    offers.filter(({ record, rows }) => !record && !rows),
+    [],
+  )
+  const described = offers.flatMap((offer) =>
+    (['rows', 'record'] as const).flatMap((part) => (offer[part] ? `${offer.words} ${part}` : [])),
   )
   assert.deepEqual(
     described.filter((part) => !seen.has(part)),

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
@@ -41,7 +42,7 @@ it('commands read from the slave while the master is down, and those that change
   await cli.run('group', 'create', 'billing')
   const sent = await client.producer().send({ topic: 'orders', body: 'paid', keys: ['k1'] })
   const queue = { topic: 'orders', brokerName: 'broker-a', queueId: 0 }
-  system.broker?.members.commit(0, 'billing', queue, 0)
+  system.broker?.feature(rocketmqModel).members.commit(0, 'billing', queue, 0)
   await until(() => slave.broker.offsets.find('billing', 'orders')?.get(0) === 0)
   await until(() => slave.broker.queries.max(queue) === 1)
   await system.stopBroker()

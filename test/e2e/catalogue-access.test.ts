@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { deviceHashOf } from '#ternmq/modules/mqtt/model/devices/device-hash.ts'
 import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
+import { deviceHashOf } from '#ternmq/modules/mqtt/model/devices/device-hash.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { catalogueRequests } from '#ternmq/modules/rocketmq/remoting/admin/catalogue-requests.ts'
 import { DISPUTES } from '#ternmq/protocol/catalogue/disputes.ts'
 import { RequestCode, type RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
@@ -102,8 +103,8 @@ describe('access to a catalogue', { concurrency: 3 }, () => {
       writeSparse(member.disk, '/users.json', Buffer.from(JSON.stringify({ users })))
       await member.start()
       await eventually(() => member.log.includes('definitions imported'))
-      await member.broker?.devices.startupImport
-      return [...cluster.broker(group).devices.passwords.names()].sort().join()
+      await member.broker?.feature(mqttModel).devices.startupImport
+      return [...cluster.broker(group).feature(mqttModel).devices.passwords.names()].sort().join()
     }
     const apiAt = (group: string) =>
       new ManagementClient(

@@ -15,7 +15,7 @@ import { GUARDED, ROOT } from './guarded.ts'
 async function restore(from: JoinedCluster, group: string, to: JoinedCluster): Promise<void> {
   await to.prepare(group, 1, { startWithoutCatalogue: 'true' })
   const { disk } = to.members(group)[0] ?? assert.fail()
-  await from.broker(group).syncTables(30_000)
+  await from.broker(group).lifecycle.syncTables(30_000)
   copyFolder(from.leader(group).disk, '/store', disk)
   // a backup has no twins, which would undo the mark
   disk.renameSync(TWINS_FOLDER.pathIn('/store'), '/twins')

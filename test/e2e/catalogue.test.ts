@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { CatalogueReader, catalogueStatus } from '#ternmq/admin/topology/catalogue/catalogue-reader.ts'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
+import { CatalogueReader, catalogueStatus } from '#ternmq/admin/topology/catalogue/catalogue-reader.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'

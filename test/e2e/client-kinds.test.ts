@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '#ternmq/base/steps.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import type { ConsumerData } from '#ternmq/protocol/body/heartbeat-data.ts'
 import { BROKER_VERSION } from '#ternmq/protocol/frame/client-version.ts'
@@ -34,7 +35,11 @@ function join(broker: Broker | undefined, number: number, given: Partial<Consume
     ...given,
   }
   const data = { clientID: clientId, producerGroups: ['orders'], consumers: [consumer] }
-  runToEnd(broker.members.takingHeartbeat(client, { ...data, heartbeatFingerprint: 0, withoutSub: false }))
+  runToEnd(
+    broker
+      .feature(rocketmqModel)
+      .members.takingHeartbeat(client, { ...data, heartbeatFingerprint: 0, withoutSub: false }),
+  )
 }
 
 async function setUp(t: TestContext, settings: Readonly<Record<string, string>> = { grpcServerPort: '0' }) {

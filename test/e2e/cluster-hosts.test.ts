@@ -4,6 +4,8 @@ import { describe, it, type TestContext } from 'node:test'
 import { connect, credentials } from 'amqplib'
 import { connectAsync } from 'mqtt'
 import { testPem, testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
 import { addressAt } from '../gateways/sites.ts'
@@ -52,7 +54,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
       channel.sendToQueue('q', Buffer.from('x'), {}, (error) => error || confirmed++)
     await cluster.stop('c')
     assert.match(String(await closed), /320.*shutdown/)
-    const { queues } = cluster.broker('b').hosts.get('shop')
+    const { queues } = cluster.broker('b').feature(amqpModel).hosts.get('shop')
     assert.deepEqual(
       [...queues.all()].map((queue) => queues.statusOf(queue).ready),
       [confirmed],
@@ -97,7 +99,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     await device.publishAsync('t', 'x', { qos: 1 })
     assert.equal(await received, 'x')
     await device.endAsync()
-    assert.equal(cluster.broker('b').sessions.counts.sessions, 1)
+    assert.equal(cluster.broker('b').feature(mqttModel).sessions.counts.sessions, 1)
     assert.equal((await cli<Row[]>('session list')).length, 1)
     await assert.rejects(cli('vhost create / --broker a'), /has queues, sessions/)
   })
@@ -169,7 +171,7 @@ describe('virtual hosts on other groups', { concurrency: true }, () => {
     writeSparse(member.disk, '/definitions.json', DEFINITIONS)
     await cluster.start('b')
     await eventually(() => assert.ok(member.log.includes('definitions imported')))
-    const { hostDirectory } = cluster.broker('a')
+    const { hostDirectory } = cluster.broker('a').feature(amqpModel)
     assert.equal(hostDirectory.elsewhere('shop'), 'b')
     await cluster.stop('b')
     await hostDirectory.delete('shop')

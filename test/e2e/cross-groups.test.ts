@@ -1,8 +1,10 @@
 // The groups copy with TERN_POLL_FEEDS and TERN_STORE_COPIES.
+
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type ConfirmChannel, connect } from 'amqplib'
 import { connectAsync } from 'mqtt'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { ROOT } from './guarded.ts'
@@ -15,7 +17,10 @@ describe('bindings and filters in a catalogue', () => {
       { keeper: 1, home: 1, far: 3 },
       { amqpListenPort: '0', mqttListenPort: '0' },
     )
-    await cluster.broker('keeper').hostDirectory.put('/', () => ({}), 'home')
+    await cluster
+      .broker('keeper')
+      .feature(amqpModel)
+      .hostDirectory.put('/', () => ({}), 'home')
     await cluster.cli.json('topic', 'create', 'orders', '--broker', 'far', '--queues', '1')
     await cluster.stop('keeper')
     const urlOf = (protocol: string): string =>

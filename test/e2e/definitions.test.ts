@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { writeWhole } from '#ternmq/base/atomic-file.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
 import type { DefinitionsReport } from '#ternmq/modules/amqp/model/types/definitions-report.ts'
 import { eventually } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
@@ -57,11 +58,11 @@ describe('definitions', () => {
       writeWhole(disk.openSync('/definitions.json', 'create'), DEFINITIONS)
     const first = await group.startAll()
     await eventually(() => first.log.some((line) => line.includes('definitions imported')))
-    assert.ok(await first.broker?.hosts.delete('shop'))
+    assert.ok(await first.broker?.feature(amqpModel).hosts.delete('shop'))
     await new Promise((resolve) => first.broker?.queues.whenStored(resolve, true))
     await group.crashLeader()
     await eventually(() => group.leader?.broker?.queues.isServing === true)
-    assert.equal(group.leader?.broker?.hosts.find('shop'), undefined)
+    assert.equal(group.leader?.broker?.feature(amqpModel).hosts.find('shop'), undefined)
   })
 
   it('survive an export and an import as UTF-16', async (t) => {

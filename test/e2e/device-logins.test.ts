@@ -3,9 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { it, type TestContext } from 'node:test'
 import { connect, type MqttClient } from 'mqtt'
-import { deviceHashOf } from '#ternmq/modules/mqtt/model/devices/device-hash.ts'
 import { replaceFileSync } from '#ternmq/base/atomic-file.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
+import { deviceHashOf } from '#ternmq/modules/mqtt/model/devices/device-hash.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { eventually } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import type { RaftMember } from '../harness/raft-member.ts'
@@ -106,7 +107,8 @@ it('a new leader imports its password file only if that is newer [sweep]', async
   for (const member of group.members) await write(member, 'ann')
   await group.startAll()
   const users = async (): Promise<string[]> => {
-    const { devices } = (await group.settled()).system?.broker ?? assert.fail()
+    const broker = (await group.settled()).system?.broker ?? assert.fail()
+    const { devices } = broker.feature(mqttModel)
     await eventually(() => devices.startupImport !== undefined)
     await devices.startupImport
     return [...devices.passwords.names()]

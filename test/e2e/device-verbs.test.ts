@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { deviceHashOf } from '#ternmq/modules/mqtt/model/devices/device-hash.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { connectAs } from '#ternmq/client/connect.ts'
-import { deviceRequests } from '#ternmq/modules/mqtt/admin/requests/device-requests.ts'
-import { RequestCode, type RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
+import { deviceCalls } from '#ternmq/modules/mqtt/admin/calls.ts'
+import { deviceHashOf } from '#ternmq/modules/mqtt/model/devices/device-hash.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { eventually } from '../harness/eventually.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
@@ -37,7 +37,7 @@ describe('the commands for devices', () => {
     assert.deepEqual(await cli.sees('device import --password-file passwd --prune', 'changed', 'deleted'), [
       '0 1',
     ])
-    const { passwords } = (await system.startSlave()).broker.devices
+    const { passwords } = (await system.startSlave()).broker.feature(mqttModel).devices
     await eventually(() => passwords.get('ann') === HASH)
     await cli.does('device delete-user ann --yes')
     await eventually(() => passwords.get('ann') === undefined)
@@ -58,9 +58,9 @@ describe('the commands for devices', () => {
     const { admin } = await system.client({ accessKey: 'shop', secretKey: 'shop-secret' })
     const names = `TERN_ADD_DEVICE_RULE TERN_DELETE_DEVICE_RULE TERN_DELETE_DEVICE_USER TERN_IMPORT_DEVICES
       TERN_LIST_DEVICE_RULES TERN_LIST_DEVICE_USERS TERN_SET_DEVICE_PASSWORD TERN_TEST_DEVICE`.split(/\s+/)
-    assert.deepEqual(Object.keys(deviceRequests).sort(), names)
-    for (const name of names as RequestCodeName[]) {
-      const response = admin.ask(`127.0.0.1:${system.brokerAddress.port}`, { code: RequestCode[name] })
+    assert.deepEqual(Object.keys(deviceCalls).sort(), names)
+    for (const name of names as (keyof typeof deviceCalls)[]) {
+      const response = admin.ask(`127.0.0.1:${system.brokerAddress.port}`, { code: deviceCalls[name].code })
       await assert.rejects(response, { code: 'noPermission' }, name)
     }
   })
@@ -84,7 +84,7 @@ describe('the commands for devices', () => {
     const visitor = await connectAs({ via: 'dashboard', address: '192.0.2.7' }, { namesrv: system.namesrv })
     system.clients.push(visitor)
     const request = {
-      code: RequestCode.TERN_SET_DEVICE_PASSWORD,
+      code: deviceCalls.TERN_SET_DEVICE_PASSWORD.code,
       extFields: { username: 'a', password: 'b' },
     }
     await assert.rejects(

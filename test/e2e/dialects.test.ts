@@ -3,16 +3,17 @@ import { describe, it, type TestContext } from 'node:test'
 import kafkajs from 'kafkajs'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
-import { offerNamed } from '#ternmq/admin/calls/offers.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
+import { fieldsOf, shownRow } from '#ternmq/mcp/tool-row.ts'
 import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
 import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
-import { fieldsOf, shownRow } from '#ternmq/mcp/tool-row.ts'
 import { javaHashCode } from '#ternmq/protocol/bytes/java-hash.ts'
 import { jumpHash } from '#ternmq/protocol/bytes/jump-hash.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
+import { offeredTools } from '#ternmq/server/offers.ts'
+import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { until } from '../harness/eventually.ts'
 import { GROUP, kafkaUser, STACK_TRACE, TOPIC } from '../harness/kafka-user.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -34,7 +35,7 @@ async function setUp(t: TestContext) {
   await cli.json('offset', 'reset', GROUP, TOPIC, '--to', 'earliest')
   const call = (words: string, options: Record<string, unknown>) =>
     callVerb(callOf(offerNamed(words) ?? assert.fail(), options), {
-      ...{ client, user: undefined, clock: cli.clock, dialects: DIALECTS },
+      ...{ client, user: undefined, clock: cli.clock, dialects: DIALECTS, modules: offeredTools },
       ...{ signal: cli.interruption.signal, reach: async () => undefined },
     })
   /** Checks that each message of a topic is in the partition that KafkaJS chooses. */

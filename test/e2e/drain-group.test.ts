@@ -4,7 +4,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '#ternmq/base/steps.ts'
 import { topicChange } from '#ternmq/broker/admin/definitions.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
 import { topicOf } from '#ternmq/modules/kafka/gateway/kafka-topic.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { GROUPS } from '#ternmq/protocol/catalogue/groups.ts'
 import { OPERATIONS } from '#ternmq/protocol/catalogue/operations.ts'
 import { TOPICS } from '#ternmq/protocol/catalogue/topics.ts'
@@ -56,7 +58,11 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     await ok('cluster wait 1')
     await until(() => cluster.broker('b').catalogue.isKeeper)
     assert.throws(
-      () => cluster.broker('a').sends.checkOpen(cluster.broker('a').topics.require('orders')),
+      () =>
+        cluster
+          .broker('a')
+          .feature(rocketmqModel)
+          .sends.checkOpen(cluster.broker('a').topics.require('orders')),
       /a is drained/,
     )
     await eventually(() => refused('cluster drain-group b', /no other broker group/))
@@ -149,7 +155,10 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     // this creates the topic web.clicks
     const { close } = await kafkaUser(cluster.leader('b').system?.listeners?.port('kafka').address ?? '')
     await close()
-    await cluster.broker('b').hostDirectory.put('shop', () => ({}), 'b')
+    await cluster
+      .broker('b')
+      .feature(amqpModel)
+      .hostDirectory.put('shop', () => ({}), 'b')
     await ok('queue create jobs --vhost shop')
     await refused(
       'cluster drain-group b --allow-reorder',
@@ -164,7 +173,10 @@ describe('the drain of a broker group', { concurrency: true }, () => {
     )
     await refused('cluster remove-group b --yes', /accept-loss: \(1\) b is not drained[^\\]*$/)
     await ok('cluster remove-group b --yes --accept-loss --wait')
-    assert.deepEqual([shares('a'), cluster.broker('a').hosts.find('shop')?.name], [['a 6'], 'shop'])
+    assert.deepEqual(
+      [shares('a'), cluster.broker('a').feature(amqpModel).hosts.find('shop')?.name],
+      [['a 6'], 'shop'],
+    )
     assert.deepEqual(
       [partitionCount(), cluster.broker('a').topics.get('web%clicks')?.readQueueNums],
       [countBefore, countBefore],

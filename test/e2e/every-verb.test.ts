@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { verbs } from '#ternmq/admin/verbs.ts'
+import { verbs } from '#ternmq/server/offers.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { wordsFor } from './verb-samples.ts'

@@ -3,7 +3,11 @@ import { describe, it, type TestContext } from 'node:test'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import type { Endpoint } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { signedBy, TestGrpcClient, type TestHeaders } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
+import {
+  signedBy,
+  TestGrpcClient,
+  type TestHeaders,
+} from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
 import {
   assertStatus,
   message,

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { connect as openSocket, type Socket } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { deflateSync } from 'node:zlib'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import {
   decodeCommand,
   encodeCommand,
@@ -408,7 +409,7 @@ describe('a broker with a hostile client', () => {
     }))
     const body = Buffer.from(JSON.stringify({ consumerGroup: 'absent', clientId: 'c', mqSet }))
     assert.equal((await one.ask({ code: 41, opaque: 1, body })).body.toString(), '{"lockOKMQSet":[]}')
-    assert.equal(system.broker?.locks.isHolding('absent', Date.now()), false)
+    assert.equal(system.broker?.feature(rocketmqModel).locks.isHolding('absent', Date.now()), false)
   })
 
   it('refuses large JSON bodies of clients without parsing them [sweep]', async (t) => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { decodeGroupReports } from '#ternmq/protocol/body/reports.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { IMPORTED } from '#ternmq/protocol/message/import-mark.ts'
@@ -292,7 +293,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
         reconsumeTimesMax: 5,
         isUnitMode: false,
       }
-      await broker?.retry.sendBack({ ...back, delayLevel: index === 0 ? 0 : -1 })
+      await broker?.feature(rocketmqModel).retry.sendBack({ ...back, delayLevel: index === 0 ? 0 : -1 })
     }
     await source.commit('billing', 2)
 
@@ -426,7 +427,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
       { system }: Side,
       { commitLogOffset: physicalOffset }: MessageExt,
     ): Promise<unknown> =>
-      system.broker?.retry.sendBack({
+      system.broker?.feature(rocketmqModel).retry.sendBack({
         group: 'billing',
         physicalOffset,
         reconsumeTimesMax: 5,

@@ -3,12 +3,15 @@ import { describe, it, type TestContext } from 'node:test'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
-import { encodeAssignment, encodeSubscription } from '#ternmq/modules/kafka/gateway/groups/consumer-protocol.ts'
+import {
+  encodeAssignment,
+  encodeSubscription,
+} from '#ternmq/modules/kafka/gateway/groups/consumer-protocol.ts'
 import { Heartbeat, JoinGroup, SyncGroup } from '#ternmq/modules/kafka/gateway/groups/member-calls.ts'
 import { OffsetCommit } from '#ternmq/modules/kafka/gateway/groups/offset-commit.ts'
 import { OffsetFetch } from '#ternmq/modules/kafka/gateway/groups/offset-fetch.ts'
-import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
+import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'

@@ -5,7 +5,7 @@ import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import type { Host } from '#ternmq/base/host.ts'
-import { BrokerFixture } from '#ternmq/broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
 import { testHost } from '#ternmq/store/test-kit/test-store.ts'
@@ -26,7 +26,7 @@ class SlowMachineClock extends RealClock {
 /** Returns a host with the store of a killed broker. */
 async function killed(): Promise<Host> {
   const disk = new FaultyDisk({ clock: new RealClock() })
-  const test = BrokerFixture.open({ host: testHost(disk), store: { commitLogFileBytes: 1024 * 1024 } })
+  const test = ModuleFixture.open({ host: testHost(disk), store: { commitLogFileBytes: 1024 * 1024 } })
   test.topic('T')
   for (let i = 0; i < COUNT; i++) await test.send({ topic: 'T' })
   const host = testHost(disk.afterProcessKill())

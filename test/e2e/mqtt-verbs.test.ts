@@ -3,16 +3,15 @@ import { describe, it, type TestContext } from 'node:test'
 import { connectAsync, type IClientOptions, type MqttClient } from 'mqtt'
 import { connectAs } from '#ternmq/client/connect.ts'
 import type { Client } from '#ternmq/client/index.ts'
-import { sessionRequests } from '#ternmq/modules/mqtt/admin/requests/session-requests.ts'
+import { sessionCalls } from '#ternmq/modules/mqtt/admin/calls.ts'
 import type { TailPart } from '#ternmq/modules/mqtt/model/types/admin-reports.ts'
-import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { until } from '../harness/eventually.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
 import { Agent } from './mcp-agent.ts'
 import { Operator } from './operator.ts'
 
-type Name = keyof typeof sessionRequests
+type Name = keyof typeof sessionCalls
 
 const SHOP = { accessKey: 'shop', secretKey: 'shop-secret' }
 
@@ -38,7 +37,7 @@ async function start(t: TestContext, given = {}): Promise<Site> {
         ...options,
       }),
     async ask({ admin }, name, fields) {
-      const request = { code: RequestCode[name], extFields: { topicFilter: '#', ...fields } }
+      const request = { code: sessionCalls[name].code, extFields: { topicFilter: '#', ...fields } }
       return JSON.parse(String((await admin.ask(`127.0.0.1:${system.brokerAddress.port}`, request)).body))
     },
   }
@@ -197,7 +196,7 @@ describe('the commands for MQTT', () => {
         'TERN_TAIL_FILTER',
         'TERN_PUBLISH_TO_SESSIONS',
       ]
-      assert.deepEqual(Object.keys(sessionRequests), ['TERN_REPORT_SESSIONS', ...local])
+      assert.deepEqual(Object.keys(sessionCalls), ['TERN_REPORT_SESSIONS', ...local])
       for (const name of local)
         await assert.rejects(ask(visitor, name, { tail }), /on the machine of the broker/, name)
       assert.deepEqual(await cli.sees('retained list', 'body'), ['m'])

@@ -5,6 +5,11 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { TestSource } from '#ternmq/broker/test-kit/test-source.ts'
+import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
+import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
+import { ListOffsets, Wanted } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
+import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
+import { fetchedRecords, fetchOf, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import { TestGrpcClient } from '#ternmq/modules/rocketmq/grpc/test-kit/test-client.ts'
 import {
   assertStatus,
@@ -12,11 +17,6 @@ import {
   messagesIn,
   receiveRequest,
 } from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
-import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
-import { Fetch } from '#ternmq/modules/kafka/gateway/fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from '#ternmq/modules/kafka/gateway/fetch/list-offsets-api.ts'
-import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
-import { fetchedRecords, fetchOf, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import { lagsOf } from '#ternmq/monitoring/consumer-lags.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'

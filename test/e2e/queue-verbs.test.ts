@@ -3,8 +3,8 @@ import { once } from 'node:events'
 import { describe, it, type TestContext } from 'node:test'
 import { type ConfirmChannel, connect } from 'amqplib'
 import { connectAs } from '#ternmq/client/connect.ts'
-import { hostRequests } from '#ternmq/modules/amqp/admin/requests/host-requests.ts'
-import { RequestCode, type RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
+import { amqpCalls } from '#ternmq/modules/amqp/admin/calls.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { basic, GUARDED, ROOT } from './guarded.ts'
 import { Agent } from './mcp-agent.ts'
@@ -183,7 +183,7 @@ describe('the commands for queues', () => {
     // the address is only stated; nothing connects to it
     const visitor = await connectAs({ via: 'dashboard', address: '192.0.2.7' }, { namesrv: system.namesrv })
     system.clients.push(visitor)
-    const request = { code: RequestCode.TERN_BROWSE_QUEUE, extFields: { vhost: '/', queue: 'jobs' } }
+    const request = { code: amqpCalls.TERN_BROWSE_QUEUE.code, extFields: { vhost: '/', queue: 'jobs' } }
     const browse = (): Promise<unknown> =>
       visitor.admin.ask(`127.0.0.1:${system.brokerAddress.port}`, request)
     await browse()
@@ -205,7 +205,7 @@ describe('the commands for queues', () => {
     const { broker } = system
     assert(broker)
     t.mock.method(broker.store, 'diskUsedRatio', () => 0.8)
-    await broker.holders.update()
+    await broker.retention.holders.update()
     const seenBy = async (credentials: typeof ROOT): Promise<string> => {
       const { admin } = await system.client(credentials)
       const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
@@ -215,13 +215,13 @@ describe('the commands for queues', () => {
     // alerts have the second text
     for (const text of [
       await seenBy({ accessKey: 'watcher', secretKey: 'watcher-secret' }),
-      broker.holders.text,
+      broker.retention.holders.text,
     ]) {
       assert.match(text, /queue 4[\d.]* KiB \(name not shown\)/)
       assert.doesNotMatch(text, /payroll/)
     }
     const alerts = ['/payroll', 'gone/payroll'].map((subject) => ({ kind: 'noConsumers', subject }))
-    Object.assign(broker, { alerting: { list: async () => ({ alerts, count: 2 }) } })
+    Object.assign(broker.monitors, { alerting: { list: async () => ({ alerts, count: 2 }) } })
     const alertsOf = async (credentials: typeof ROOT): Promise<unknown[]> => {
       const { admin } = await system.client(credentials)
       const { body } = await admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
@@ -245,10 +245,10 @@ describe('the commands for queues', () => {
       TERN_LIST_BINDINGS TERN_LIST_EXCHANGES
       TERN_LIST_QUEUES TERN_LIST_QUEUE_CONSUMERS TERN_LIST_VHOSTS TERN_LOCATE_VHOST TERN_MOVE_QUEUE
       TERN_PUBLISH TERN_PURGE_QUEUE TERN_REPORT_QUEUES`.split(/\s+/)
-    assert.deepEqual(Object.keys(hostRequests).sort(), names)
-    for (const name of names as RequestCodeName[]) {
+    assert.deepEqual(Object.keys(amqpCalls).sort(), names)
+    for (const name of names as (keyof typeof amqpCalls)[]) {
       const response = admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
-        code: RequestCode[name],
+        code: amqpCalls[name].code,
         extFields: { vhost: '/' },
       })
       if (name === 'TERN_LOCATE_VHOST') assert.equal(String((await response).body), '{}')

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Message, ReceivedMessage, TransactionOutcome } from '#ternmq/client/index.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 
@@ -52,13 +53,13 @@ describe('across changes of its leader, a Raft group', () => {
     await producer.send({ topic, body: 'now' }, () => 'commit')
     await producer.send({ topic, body: 'no' }, () => 'rollback')
     for (const body of ['later', 'never']) await producer.send({ topic, body }, () => 'unknown')
-    await until(() => group.leader?.broker?.transactions.count === 2)
+    await until(() => group.leader?.broker?.feature(rocketmqModel).transactions.count === 2)
     await group.expectTexts(['now'])
     const next = await group.crashLeader()
-    await until(() => next.broker?.transactions.count === 0)
+    await until(() => next.broker?.feature(rocketmqModel).transactions.count === 0)
     await group.settled()
     await group.transfer(group.follower)
-    assert.equal(group.leader?.broker?.transactions.count, 0)
+    assert.equal(group.leader?.broker?.feature(rocketmqModel).transactions.count, 0)
     await group.expectTexts(['now', 'later'])
     assert.deepEqual([...asked].sort(), ['later', 'never'])
   })

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { RealDisk } from '#ternmq/base/host/real/real-disk.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
@@ -118,7 +119,7 @@ describe('a store of format 1', () => {
         reminders.sort(),
       )
       assert.equal(
-        broker.transactions.count,
+        broker.feature(rocketmqModel).transactions.count,
         ledger.transactions.filter(({ state }) => state !== 'parked').length,
       )
     })

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
-import { offerNamed } from '#ternmq/admin/calls/offers.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
+import { offeredTools } from '#ternmq/server/offers.ts'
+import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
@@ -59,6 +60,7 @@ describe('a redrive and a rescue', () => {
             client,
             user: undefined,
             dialects: DIALECTS,
+            modules: offeredTools,
             clock: cli.clock,
             signal: stop.signal,
             reach: async () => undefined,

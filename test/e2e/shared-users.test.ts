@@ -4,6 +4,7 @@ import { CreateAcls } from '#ternmq/modules/kafka/gateway/admin/acl-api.ts'
 import { AlterClientQuotas } from '#ternmq/modules/kafka/gateway/admin/client-quotas.ts'
 import { AlterUserScramCredentials } from '#ternmq/modules/kafka/gateway/admin/scram-users.ts'
 import { aclOf, upsertionOf } from '#ternmq/modules/kafka/test-kit/test-admin.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { DISPUTES } from '#ternmq/protocol/catalogue/disputes.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { addressAt } from '../gateways/sites.ts'
@@ -54,9 +55,9 @@ describe('users, quotas and devices of a catalogue', () => {
     assert.match(await run('acl list --broker c'), /User:eve.*Topic:t/)
     assert.match(await run('broker config --broker c --json'), /topic:t.*5\/s; send client:eve 1000B/)
     assert.match(added.log.join(), /quotas of the cluster replace/)
-    assert.deepEqual([...cluster.broker('c').devices.passwords.names()], ['meter'])
+    assert.deepEqual([...cluster.broker('c').feature(mqttModel).devices.passwords.names()], ['meter'])
     await run('device delete-user meter --yes')
-    assert.deepEqual([...cluster.broker('c').devices.passwords.names()], [])
+    assert.deepEqual([...cluster.broker('c').feature(mqttModel).devices.passwords.names()], [])
   })
 
   it('do not get a deleted initial user back, but one with a new name [sweep]', async (t) => {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runtimeInfo } from '#ternmq/broker/admin/runtime-info.ts'
 import type { Client } from '#ternmq/client/index.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { until } from '../harness/eventually.ts'
@@ -231,7 +232,7 @@ describe('a slave', () => {
     await until(() => endAt(slave.broker) === COUNT && slave.broker.replication?.isMasterUp === true)
     const { broker } = slave
     broker.groups.forUse('g')
-    broker.members.commit(1, 'g', { topic, queueId: 0 }, 7)
+    broker.feature(rocketmqModel).members.commit(1, 'g', { topic, queueId: 0 }, 7)
     system.broker?.groups.forUse('g')
     await until(() => offsetAt(system.broker) === 7, { withinMs: 10_000 })
   })

@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Client } from '#ternmq/client/index.ts'
+import {
+  decodeAssignments,
+  encodeAssignmentQuery,
+} from '#ternmq/modules/rocketmq/model/bodies/query-assignment.ts'
 import { decodeLockedQueues, encodeLockBatch } from '#ternmq/protocol/body/lock-batch.ts'
-import { decodeAssignments, encodeAssignmentQuery } from '#ternmq/modules/rocketmq/model/bodies/query-assignment.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { decodeMappedTopic, encodeQueueMapping, lastSegment } from '#ternmq/protocol/model/queue-mapping.ts'
 import { until } from '../harness/eventually.ts'

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { it, type TestContext } from 'node:test'
 import { fileURLToPath, pathToFileURL } from 'node:url'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -27,7 +28,7 @@ async function withLateSlave(t: TestContext) {
     await client.admin.createTopic({ topic, queueCount: 1, brokerName: 'group' })
     for (let i = 0; i < times; i++) await client.producer().send({ topic, body: 'm' })
   }
-  await master.system?.broker?.devices.passwords.change('sensor', () => HASH)
+  await master.system?.broker?.feature(mqttModel).devices.passwords.change('sensor', () => HASH)
   await send('early', 1)
   await until(() => endOf(slave, 'early') === 1 && statusOf(master)?.role === 'owner')
   await slave.stop()
@@ -69,7 +70,7 @@ it('so does a slave whose settings make it the master, which does not start duri
   repair()
   await slave.start({ ...tier, ...AS_MASTER })
   assert.equal(endOf(slave, 'late'), 3)
-  assert.equal(slave.system?.broker?.devices.passwords.get('sensor'), HASH)
+  assert.equal(slave.system?.broker?.feature(mqttModel).devices.passwords.get('sensor'), HASH)
   await until(() => statusOf(slave)?.role === 'owner')
 })
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client, TransactionOutcome, TransactionProducer } from '#ternmq/client/index.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
@@ -40,7 +41,7 @@ describe('transactions', () => {
     await producer.send({ topic, body: 'no' }, () => 'rollback')
     await producer.send({ topic, body: 'later' }, () => 'unknown')
     await producer.send({ topic, body: 'never' }, () => 'unknown')
-    await until(() => seen.length === 2 && system.broker?.transactions.count === 0)
+    await until(() => seen.length === 2 && system.broker?.feature(rocketmqModel).transactions.count === 0)
     await pause(300)
     assert.deepEqual(seen.sort(), ['later', 'now'])
   })

@@ -2,10 +2,12 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
-import { type Offer, offerNamed } from '#ternmq/admin/calls/offers.ts'
+import type { Offer } from '#ternmq/admin/calls/offers.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
+import { offeredTools } from '#ternmq/server/offers.ts'
+import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { eventually } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
@@ -13,7 +15,14 @@ import { GUARDED, ROOT } from './guarded.ts'
 
 async function call(client: Client, words: string, options: Record<string, unknown> = {}) {
   const { signal } = new AbortController()
-  const context = { client, user: undefined, dialects: DIALECTS, clock: new RealClock(), signal }
+  const context = {
+    client,
+    user: undefined,
+    dialects: DIALECTS,
+    modules: offeredTools,
+    clock: new RealClock(),
+    signal,
+  }
   return callVerb(callOf(offerNamed(words) as Offer, options), { ...context, reach: async () => undefined })
 }
 

@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
-import { offerNamed } from '#ternmq/admin/calls/offers.ts'
 import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { offeredTools } from '#ternmq/server/offers.ts'
+import { offerNamed } from '#ternmq/server/test-kit/test-requests.ts'
 import { SlowRelay } from '../browser/scene/slow-relay.ts'
 import { eventually } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
@@ -98,6 +99,7 @@ describe('a change of users or policies', () => {
       user: 'root',
       clock: cli.clock,
       dialects: [],
+      modules: offeredTools,
       signal: t.signal,
       reach: async () => undefined,
     }

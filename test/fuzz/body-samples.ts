@@ -1,11 +1,11 @@
-import { decodeBrokerMemberGroup, encodeBrokerMemberGroup } from '#ternmq/protocol/body/cluster-info.ts'
-import { decodeConsumeTimeSpans, encodeConsumeTimeSpans } from '#ternmq/protocol/body/consume-time-span.ts'
 import {
   decodeGroupForbidden,
   decodeGroupSubscription,
   encodeGroupForbidden,
   encodeGroupSubscription,
 } from '#ternmq/modules/rocketmq/model/bodies/group-subscription.ts'
+import { decodeBrokerMemberGroup, encodeBrokerMemberGroup } from '#ternmq/protocol/body/cluster-info.ts'
+import { decodeConsumeTimeSpans, encodeConsumeTimeSpans } from '#ternmq/protocol/body/consume-time-span.ts'
 import {
   decodeConsumerStatus,
   decodeConsumerStatusTable,

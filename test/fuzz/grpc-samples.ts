@@ -1,7 +1,11 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { type Codec, encode } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
-import { ClientType, FilterType, MessageType } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
+import {
+  ClientType,
+  FilterType,
+  MessageType,
+} from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
 import { methods } from '#ternmq/modules/rocketmq/grpc/codec/generated/service.ts'
 import { timeOf } from '#ternmq/modules/rocketmq/grpc/codec/times.ts'
 import type { MethodName } from '#ternmq/modules/rocketmq/grpc/methods.ts'

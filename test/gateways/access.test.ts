@@ -12,7 +12,7 @@ import { RaftGroup } from '../harness/raft-group.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { type Driver, Refused } from './drivers/driver.ts'
 import { drivers } from './drivers/drivers.ts'
-import { lineProtocol } from './line-protocol.ts'
+import { lineModule, lineProtocol } from './line-protocol.ts'
 import { PORTS } from './sites.ts'
 
 const ALICE = { accessKey: 'alice', secretKey: 'alice-secret' }
@@ -21,7 +21,7 @@ const ALICE = { accessKey: 'alice', secretKey: 'alice-secret' }
 async function start(t: TestContext, driver: Driver, quotas = '') {
   const settings = { ...GUARDED, ...PORTS, quotas }
   const started = t.mock.method(lineProtocol, 'start')
-  const system = await TestSystem.start(t, { settings, moreProtocols: [lineProtocol] })
+  const system = await TestSystem.start(t, { settings, moreModules: [lineModule] })
   const broker = system.broker ?? assert.fail('no broker')
   const { admin } = await system.client(ROOT)
   const ask = (code: number, extFields: Record<string, string>, body: object = {}) =>
@@ -121,7 +121,7 @@ for (const driver of drivers) {
 describe('the gateways of a Raft leader', () => {
   it('acknowledge no send and no offset that the group has not committed [sweep]', async (t) => {
     const group = await RaftGroup.createSteady(t, PORTS)
-    for (const member of group.members) member.moreProtocols = [lineProtocol]
+    for (const member of group.members) member.moreModules = [lineModule]
     const leader = await group.startAll()
     const broker = leader.broker ?? assert.fail('no broker')
     const changes: Record<string, () => Promise<void>> = {}

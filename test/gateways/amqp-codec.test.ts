@@ -3,12 +3,12 @@ import { createRequire } from 'node:module'
 import { describe, it } from 'node:test'
 import { NEW_BUFFERS } from '#ternmq/base/buffers.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
-import { Timestamp } from '#ternmq/modules/amqp/model/types/table.ts'
 import { FrameReader, PAYLOAD_AT, readBodySize } from '#ternmq/modules/amqp/amqp091/codec/frames.ts'
 import { contentFrames } from '#ternmq/modules/amqp/amqp091/codec/message-frames.ts'
 import { idOf, methodFrame, readMethod } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
 import { headWith, readProperties } from '#ternmq/modules/amqp/amqp091/codec/properties.ts'
 import { WireReader } from '#ternmq/modules/amqp/amqp091/codec/wire-reader.ts'
+import { Timestamp } from '#ternmq/modules/amqp/model/types/table.ts'
 import { drawnFields, drawnProperties, METHOD_NAMES } from './drawn-frames.ts'
 
 interface Oracle {

@@ -3,7 +3,6 @@ import { describe, it } from 'node:test'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { HostError } from '#ternmq/modules/amqp/model/types/host-error.ts'
 import { QueueMessage } from '#ternmq/broker/queues/model/queue-message.ts'
 import { AmqpError, REPLY_CODES } from '#ternmq/modules/amqp/amqp091/codec/amqp-error.ts'
 import { PAYLOAD_AT } from '#ternmq/modules/amqp/amqp091/codec/frames.ts'
@@ -18,6 +17,8 @@ import {
   publishFrames,
   type TestAmqpClient,
 } from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
+import { HostError } from '#ternmq/modules/amqp/model/types/host-error.ts'
 import { damaged, drawnFields, drawnProperties, METHOD_NAMES, oneOf } from './drawn-frames.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 100)
@@ -54,7 +55,8 @@ describe('random bytes in AMQP', () => {
 
   it('cause no internal error on a connection, and leave nothing behind [sweep]', async (t) => {
     const [amqp, random] = [await TestAmqp.open(t), new SeededRandom(SEED)]
-    const { hosts, queues } = amqp.test.broker
+    const { queues } = amqp.test.broker
+    const { hosts } = amqp.test.broker.feature(amqpModel)
     for (let round = 0; round < ROUNDS; round++) {
       if (!queues.find('/', 'a')) amqp.queue('a', { 'x-dead-letter-exchange': '', 'x-max-length': 20 })
       const client = await drawnVisit(amqp, random)

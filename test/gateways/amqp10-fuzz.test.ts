@@ -3,7 +3,6 @@ import { it } from 'node:test'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import { TestAmqp } from '#ternmq/modules/amqp/amqp091/test-kit/test-amqp.ts'
 import { AMQP_HEADER, SASL_HEADER } from '#ternmq/modules/amqp/amqp10/codec/protocol-headers.ts'
 import { TestAmqp10Client } from '#ternmq/modules/amqp/amqp10/test-kit/test-client.ts'
 import {
@@ -16,6 +15,8 @@ import {
   transfer,
   valued,
 } from '#ternmq/modules/amqp/amqp10/test-kit/test-frames.ts'
+import { TestAmqp } from '#ternmq/modules/amqp/amqp091/test-kit/test-amqp.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
 import { damaged, oneOf } from './drawn-frames.ts'
 
 const ROUNDS = Number(process.env.FUZZ_ROUNDS ?? 60)
@@ -45,7 +46,8 @@ const OUTCOMES: readonly Field[] = [
 
 it('random frames of AMQP 1.0 cause no internal error, and leave nothing behind', async (t) => {
   const [amqp, random] = [await TestAmqp.open(t), new SeededRandom(SEED)]
-  const { hosts, queues } = amqp.test.broker
+  const { queues } = amqp.test.broker
+  const { hosts } = amqp.test.broker.feature(amqpModel)
   for (let round = 0; round < ROUNDS; round++) {
     await drawnVisit(amqp, random)
     await amqp.pass(1)

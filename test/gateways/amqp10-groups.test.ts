@@ -7,6 +7,7 @@ import { HostAccounts } from '#ternmq/auth/host-accounts.ts'
 import { testPem, testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
 import { HostSession } from '#ternmq/modules/amqp/jms/client/host-session.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
 import { JoinedCluster } from '../harness/joined-cluster.ts'
 import { addressAt } from './sites.ts'
 
@@ -40,7 +41,7 @@ it('serves AMQP 1.0 with EXTERNAL through a follower at the group of its virtual
   const sender = connection.open_sender('q')
   sender.send({ body: 'a' })
   await once(sender, 'accepted')
-  const facts = [...cluster.broker('a').hosts.connections()].map((each) => each.facts())
+  const facts = [...cluster.broker('a').feature(amqpModel).hosts.connections()].map((each) => each.facts())
   assert.deepEqual(
     facts.map(({ host, isTls, mechanism }) => [host, isTls, mechanism]),
     [['shop', true, 'EXTERNAL']],

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { USED_LABELS } from '#ternmq/monitoring/metrics-settings.ts'
 import { protocols } from '#ternmq/server/protocols.ts'
 import { until } from '../harness/eventually.ts'
@@ -96,7 +97,10 @@ function continues(driver: Driver): Case {
     await consume(consumer, 'acknowledged')
     await consumer.close()
     // a queue lock would survive the crash for a minute
-    await until(() => !site.leader().broker?.locks.holder(group, { topic, queueId: 0 }, Date.now()))
+    await until(
+      () =>
+        !site.leader().broker?.feature(rocketmqModel).locks.holder(group, { topic, queueId: 0 }, Date.now()),
+    )
     await old.send(topic, 'unread')
     return async () => {
       await assert.rejects(old.send(topic, 'at the former leader'), Refused)

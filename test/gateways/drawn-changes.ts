@@ -3,10 +3,10 @@ import assert from 'node:assert/strict'
 import { ClientError } from '#ternmq/client/client-error.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
-import type { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { IncrementalAlterConfigs } from '#ternmq/modules/kafka/gateway/topics/alter-configs.ts'
 import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 import { DeleteTopics } from '#ternmq/modules/kafka/gateway/topics/delete-topics.ts'
+import type { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 
 /** Each function returns false if a permission is missing. */

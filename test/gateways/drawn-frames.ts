@@ -1,10 +1,10 @@
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
-import type { MessageProperties } from '#ternmq/modules/amqp/model/types/message-format.ts'
-import { type Table, Timestamp, type Value } from '#ternmq/modules/amqp/model/types/table.ts'
 import { METHOD_SCHEMAS } from '#ternmq/modules/amqp/amqp091/codec/method-schemas.ts'
 import type { MethodName } from '#ternmq/modules/amqp/amqp091/codec/methods.ts'
 import { PROPERTIES } from '#ternmq/modules/amqp/amqp091/codec/properties.ts'
+import type { MessageProperties } from '#ternmq/modules/amqp/model/types/message-format.ts'
+import { type Table, Timestamp, type Value } from '#ternmq/modules/amqp/model/types/table.ts'
 
 export const METHOD_NAMES = Object.keys(METHOD_SCHEMAS) as MethodName[]
 

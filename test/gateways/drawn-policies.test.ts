@@ -1,4 +1,5 @@
 // Draws policies, and compares a model, `acl test` and real calls. POLICY_SEEDS=100 draws more.
+
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/client'
@@ -14,7 +15,7 @@ import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { type Changes, kafkaChanges, remotingChanges } from './drawn-changes.ts'
 import { Refused } from './drivers/driver.ts'
 import { drivers } from './drivers/drivers.ts'
-import { lineProtocol } from './line-protocol.ts'
+import { lineModule } from './line-protocol.ts'
 import { ACTIONS, drawPolicies, GROUPS, modelDecision, TOPICS } from './policy-model.ts'
 import { PORTS } from './sites.ts'
 
@@ -44,7 +45,7 @@ interface Round {
 it('acl test agrees with the calls of each gateway, the API and MCP [sweep]', async (t) => {
   const system = await TestSystem.start(t, {
     settings: { ...GUARDED, ...PORTS },
-    moreProtocols: [lineProtocol],
+    moreModules: [lineModule],
   })
   const serve = (...words: string[]): Promise<string> =>
     new ServerProcess(t, [...words, '-n', system.namesrv, '--port', '0']).printed(

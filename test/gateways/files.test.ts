@@ -4,7 +4,6 @@ import { INDENTED_JSON } from '#ternmq/base/saved-state.ts'
 import { StateFile } from '#ternmq/base/store-file.ts'
 import { LogTruncation } from '#ternmq/store/copy/log-truncation.ts'
 import { TestSystem } from '../harness/test-system.ts'
-import { lineProtocol } from './line-protocol.ts'
 
 const files = [
   new StateFile('ternmq/line-names.json', {
@@ -24,7 +23,7 @@ const files = [
 
 it('files that src/ does not know have their declared fates, also while their protocol has no port', async (t) => {
   const features = [{ name: 'files', files, create: () => ({}) }]
-  const test = await TestSystem.start(t, { moreProtocols: [{ ...lineProtocol, features }] })
+  const test = await TestSystem.start(t, { moreModules: [{ name: 'files', protocols: [], features }] })
   const disk = () => test.broker?.host.disk ?? assert.fail('the broker does not run')
   for (const file of files) file.in(disk(), '/store').replaceSync({ count: 1 })
   new LogTruncation(disk(), '/store').plan({ endsAt: 0, isKept: false, completeAt: 0 })

@@ -1,22 +1,26 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Connection } from '#ternmq/base/host.ts'
-import { REPLY_QUEUE } from '#ternmq/modules/amqp/model/direct-replies.ts'
 import { AmqpGateway } from '#ternmq/modules/amqp/amqp091/amqp-gateway.ts'
 import { amqpSettings } from '#ternmq/modules/amqp/amqp091/settings.ts'
-import { amqpState } from '#ternmq/modules/amqp/amqp091/state/amqp-state.ts'
-import { openingFrames, publishFrames, TestAmqpClient } from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
-import type { Gateway } from '#ternmq/modules/contract/gateway.ts'
-import { fallbacksOf, TestGateway } from '#ternmq/modules/contract/test-kit/test-gateway.ts'
-import { MqttCounters } from '#ternmq/modules/mqtt/gateway/counters.ts'
-import { MqttGateway } from '#ternmq/modules/mqtt/gateway/mqtt-gateway.ts'
-import { mqttSettings } from '#ternmq/modules/mqtt/gateway/settings.ts'
-import { mqttState } from '#ternmq/modules/mqtt/gateway/format/mqtt-state.ts'
-import { TestMqttClient } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
-import { stomp } from '#ternmq/modules/amqp/stomp/protocol.ts'
+import {
+  openingFrames,
+  publishFrames,
+  TestAmqpClient,
+} from '#ternmq/modules/amqp/amqp091/test-kit/test-client.ts'
+import { amqpFormats } from '#ternmq/modules/amqp/formats.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
+import { REPLY_QUEUE } from '#ternmq/modules/amqp/model/direct-replies.ts'
 import { stompSettings } from '#ternmq/modules/amqp/stomp/settings.ts'
 import { StompGateway } from '#ternmq/modules/amqp/stomp/stomp-gateway.ts'
 import { TestStompClient } from '#ternmq/modules/amqp/stomp/test-kit/test-client.ts'
+import type { Gateway } from '#ternmq/modules/contract/gateway.ts'
+import { fallbacksOf, TestGateway } from '#ternmq/modules/contract/test-kit/test-gateway.ts'
+import { MqttCounters } from '#ternmq/modules/mqtt/gateway/counters.ts'
+import { mqttState } from '#ternmq/modules/mqtt/gateway/format/mqtt-state.ts'
+import { MqttGateway } from '#ternmq/modules/mqtt/gateway/mqtt-gateway.ts'
+import { mqttSettings } from '#ternmq/modules/mqtt/gateway/settings.ts'
+import { TestMqttClient } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
 
 /** A STOMP gateway, and one of another protocol. */
 class TwoGateways extends TestGateway {
@@ -24,7 +28,7 @@ class TwoGateways extends TestGateway {
 
   static async open(t: TestContext, destination: string): Promise<[TwoGateways, TestStompClient]> {
     const site = await new TwoGateways({
-      features: [amqpState, mqttState, ...(stomp.features ?? [])],
+      features: [amqpFormats, mqttState],
     }).listen(t)
     const client = new TestStompClient(await site.socket())
     client.send('CONNECT', { 'accept-version': '1.2' })
@@ -89,7 +93,8 @@ describe('a STOMP client', () => {
 
   it('gets the reply of an AMQP 0-9-1 client in its temporary queue', async (t) => {
     const [site, client] = await TwoGateways.open(t, '/temp-queue/r')
-    const [responder, { hosts, queues }] = [await site.amqp(t), site.test.broker]
+    const [responder, { queues }] = [await site.amqp(t), site.test.broker]
+    const { hosts } = site.test.broker.feature(amqpModel)
     client.publish('/queue/q', ['request'], { 'reply-to': '/temp-queue/r' })
     await site.expect(client)
     queues.take(queues.find('/', 'q') ?? assert.fail(), {

@@ -5,6 +5,7 @@ import { userWithPassword, WRONG_CREDENTIALS } from '#ternmq/access/passwords.ts
 import { consumingAccess, topicAccess } from '#ternmq/auth/accesses.ts'
 import { MqError, messageOf } from '#ternmq/base/errors.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import type { ListedClient } from '#ternmq/protocol/model/listed-client.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { PeerConnection } from '#ternmq/transport/peer-connection.ts'
@@ -103,7 +104,9 @@ export class LineConnection extends PeerConnection {
     ack: {
       permissions: consuming,
       handle: ([group = '', topic = '', queueId, offset]) => {
-        this.#broker.members.commit(this.id, group, { topic, queueId: Number(queueId) }, Number(offset) + 1)
+        this.#broker
+          .feature(rocketmqModel)
+          .members.commit(this.id, group, { topic, queueId: Number(queueId) }, Number(offset) + 1)
         this.#write('acked')
       },
     },
@@ -186,7 +189,7 @@ export class LineConnection extends PeerConnection {
     this.#sentMs = this.#broker.host.clock.nowMs()
     this.#caller.admitSend({ topic }, 1, body.length)
     const message = { topic, body, peer: this }
-    this.#broker.sends.send(message, {
+    this.#broker.feature(rocketmqModel).sends.send(message, {
       appended: (outcome, _token, queueId, offset) => {
         this.#write(...(outcome === 'notWritable' ? ['error', outcome] : ['sent', queueId, offset]))
         this.ended()

@@ -2,9 +2,10 @@ import { messageOf } from '#ternmq/base/errors.ts'
 import type { Timer } from '#ternmq/base/host.ts'
 import { runToEnd } from '#ternmq/base/steps.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import type { ReadPermit } from '#ternmq/broker/topics/view/read-permit.ts'
 import { PLAIN_PULL } from '#ternmq/modules/rocketmq/model/pull/message-puller.ts'
 import { messagesOf, type PullWaiter } from '#ternmq/modules/rocketmq/model/pull/pulls.ts'
-import type { ReadPermit } from '#ternmq/broker/topics/view/read-permit.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { allocateAveragely } from '#ternmq/protocol/model/allocate-queues.ts'
 import { retryTopicOf } from '#ternmq/protocol/model/names.ts'
 import { tagSubscription } from '#ternmq/protocol/model/subscription-data.ts'
@@ -41,7 +42,8 @@ export class LineConsumer {
 
   /** Waits for one message in the queues of this client. */
   receive(group: string, topic: string): void {
-    const { clients, host, locks, offsets, pulls, settings, topics } = this.#broker
+    const { clients, host, offsets, settings, topics } = this.#broker
+    const { locks, pulls } = this.#broker.feature(rocketmqModel)
     const [clientId, connectionId] = [this.#clientId, this.#peer.id]
     const length = topics.require(topic).config.readQueueNums
     if (group !== this.#group) this.leave()
@@ -108,7 +110,11 @@ export class LineConsumer {
       subscriptionDataSet: [topic, retryTopicOf(groupName)].map((name) => tagSubscription(name, all, 0n)),
     } as const
     const heartbeat = { clientID: clientId, producerGroups: [], heartbeatFingerprint: 0, withoutSub: false }
-    runToEnd(this.#broker.members.takingHeartbeat(client, { ...heartbeat, consumers: [consumer] }))
+    runToEnd(
+      this.#broker
+        .feature(rocketmqModel)
+        .members.takingHeartbeat(client, { ...heartbeat, consumers: [consumer] }),
+    )
     this.#group = groupName
   }
 
@@ -132,7 +138,7 @@ export class LineConsumer {
 
   #nextRound(): number {
     this.#retry?.cancel()
-    this.#broker.pulls.forget(this.#peer.id)
+    this.#broker.feature(rocketmqModel).pulls.forget(this.#peer.id)
     return ++this.#round
   }
 }

@@ -14,7 +14,7 @@ export class LineGateway implements Gateway {
       budget,
       turn,
       idleMsMax: 600_000,
-      onClosed: ({ id }) => broker.connectionClosed(id),
+      onClosed: ({ id }) => broker.lifecycle.connectionClosed(id),
       serve: (link) => new LineConnection({ access, broker, settings }, link),
     })
     this.#server.watch()

@@ -1,6 +1,9 @@
 import { dynamic, integer } from '#ternmq/base/setting.ts'
+import type { Module } from '#ternmq/modules/contract/module.ts'
 import type { Protocol } from '#ternmq/modules/contract/protocol.ts'
+import { rocketmqModule } from '#ternmq/modules/rocketmq/module.ts'
 import { bindingState } from './binding-state.ts'
+import { lineMonitor, lineRequests } from './line-admin.ts'
 import { LineGateway } from './line-gateway.ts'
 
 const settings = {
@@ -10,7 +13,6 @@ const settings = {
   ),
 }
 
-/** Example of a protocol that `src/` does not know. */
 export const lineProtocol: Protocol<typeof settings> = {
   name: 'line',
   title: 'Line',
@@ -18,6 +20,15 @@ export const lineProtocol: Protocol<typeof settings> = {
   settings,
   listener: { what: 'the listener for line clients', portSetting: 'linePort' },
   atFollower: 'proxy',
-  features: [bindingState],
   start: (service) => ({ load: async () => (context) => new LineGateway(context, service.settings) }),
+}
+
+/** Example of a module that `src/` does not know. line-admin.ts has its parts for operators. */
+export const lineModule: Module = {
+  name: 'line',
+  uses: [rocketmqModule],
+  protocols: [lineProtocol],
+  features: [bindingState, lineMonitor],
+  requests: lineRequests,
+  nouns: { line: 'show the bindings of line clients' },
 }

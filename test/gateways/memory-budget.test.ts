@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '#ternmq/base/steps.ts'
-import { OPERATOR } from '#ternmq/modules/amqp/model/types/clients.ts'
 import { TestAmqp } from '#ternmq/modules/amqp/amqp091/test-kit/test-amqp.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
+import { OPERATOR } from '#ternmq/modules/amqp/model/types/clients.ts'
+import { TestStomp } from '#ternmq/modules/amqp/stomp/test-kit/test-stomp.ts'
 import type { TestGateway } from '#ternmq/modules/contract/test-kit/test-gateway.ts'
 import { TestMqtt } from '#ternmq/modules/mqtt/gateway/test-kit/test-mqtt.ts'
-import { TestStomp } from '#ternmq/modules/amqp/stomp/test-kit/test-stomp.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 
 const LIMIT = 400_000
@@ -90,7 +92,7 @@ describe('the memory budget with AMQP clients', () => {
       quiet.publish('q', 'message')
       await amqp.expect(quiet, 'queue.declare-ok', 'queue.declare-ok', 'queue.bind-ok')
       assert.equal(status().ready, 1)
-      await amqp.clock.advanceUntilSettled(amqp.test.broker.hosts.delete('/'), 10_000)
+      await amqp.clock.advanceUntilSettled(amqp.test.broker.feature(amqpModel).hosts.delete('/'), 10_000)
       await amqp.pass(1)
       const { bindings, definitions } = usageOf(amqp)
       assert.deepEqual([bindings, definitions], [0, 0])
@@ -121,7 +123,7 @@ describe('the memory budget with AMQP clients', () => {
     quiet.publish('quiet', 'message')
     await amqp.pass(1)
     assert.deepEqual([one().ready, quietStatus().ready], [ready, 1])
-    const { queues } = amqp.test.broker.hosts.get('/')
+    const { queues } = amqp.test.broker.feature(amqpModel).hosts.get('/')
     const purged = queues.purge('one', OPERATOR)
     queues.purge('two', OPERATOR)
     await amqp.pass(5)
@@ -201,7 +203,7 @@ describe('the memory budget with MQTT clients', () => {
     const back = await mqtt.connect({ clientId: 'greedy', isCleanStart: false, ...STORED })
     assert.ok(back.packets[0]?.isResumed)
 
-    mqtt.test.broker.sessions.delete('greedy')
+    mqtt.test.broker.feature(mqttModel).sessions.delete('greedy')
     await mqtt.pass(1)
     await mqtt.subscriber('other', { clientId: 'new', ...STORED })
   })

@@ -5,6 +5,7 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Connection, Random } from '#ternmq/base/host.ts'
 import { TestMqtt } from '#ternmq/modules/mqtt/gateway/test-kit/test-mqtt.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { damaged, oneOf } from './drawn-frames.ts'
 import { DrawnPackets } from './drawn-packets.ts'
 
@@ -65,7 +66,7 @@ describe('random packets in MQTT', () => {
     await mqtt.pass(2)
     bystander.publish({ topic: 'bystander' })
     await mqtt.expect(bystander, 'publish bystander')
-    const { counts, totals } = mqtt.test.broker.sessions
+    const { counts, totals } = mqtt.test.broker.feature(mqttModel).sessions
     assert.deepEqual(
       [mqtt.errors, mqtt.gateway.connectionCount, counts.connected, mqtt.budget.memory.usedBytes],
       [[], 1, 1, 0],

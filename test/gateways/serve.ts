@@ -1,11 +1,12 @@
 // `ternmq start` with the line gateway next to RocketMQ's, for clients in other processes. Flags:
 // `--line-port` and all settings.
+
 import { parseArgs } from 'node:util'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import type { Logger } from '#ternmq/base/host.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
-import { lineProtocol } from './line-protocol.ts'
+import { lineModule } from './line-protocol.ts'
 
 const { values } = parseArgs({
   options: {
@@ -32,7 +33,7 @@ const config = await loadConfig(host, {
   file: undefined,
   isInsecureOpen: false,
   environment: {},
-  moreProtocols: [lineProtocol],
+  moreModules: [lineModule],
 })
 const parts = { hasNamesrv: true, hasBroker: true }
 const system = new System({ host, config, processId: process.pid, ...parts })

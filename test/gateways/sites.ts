@@ -7,7 +7,7 @@ import { RaftGroup } from '../harness/raft-group.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import type { Client, Driver } from './drivers/driver.ts'
-import { lineProtocol } from './line-protocol.ts'
+import { lineModule } from './line-protocol.ts'
 
 export const PORTS = {
   grpcServerPort: '0',
@@ -57,7 +57,7 @@ export const sites: Readonly<Record<string, (t: TestContext) => Promise<Site>>> 
 
 export async function raftGroupOf(t: TestContext): Promise<RaftGroup> {
   const group = await RaftGroup.createSteady(t, PORTS)
-  for (const member of group.members) member.moreProtocols = [lineProtocol]
+  for (const member of group.members) member.moreModules = [lineModule]
   await group.startAll()
   return group
 }
@@ -78,7 +78,7 @@ async function brokersOf(t: TestContext, count: number): Promise<{ brokers: Grou
   await test.stopBroker()
   const brokers = await groupOf(t, test, count)
   for (const broker of brokers) {
-    broker.moreProtocols = [lineProtocol]
+    broker.moreModules = [lineModule]
     await broker.start(PORTS)
   }
   return { brokers, cli: new TestCli(test) }

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { TestMachine } from '#ternmq/backup/test-kit/test-backups.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { BrokerFixture } from '#ternmq/broker/test-kit/broker-fixture.ts'
-import { protocols } from '#ternmq/server/protocols.ts'
+import type { Module } from '#ternmq/modules/contract/module.ts'
+import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
+import { modules } from '#ternmq/server/modules.ts'
 import { groupOf } from '../harness/broker-group.ts'
 import { eventually, until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
@@ -11,10 +12,10 @@ import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { slowSyncs } from '../simulation/catalogue/group-faults.ts'
 import { bindingState } from './binding-state.ts'
-import { lineProtocol } from './line-protocol.ts'
+import { lineModule } from './line-protocol.ts'
 
 /** Its port stays off. */
-const moreProtocols = [lineProtocol]
+const moreModules = [lineModule]
 
 const FILLED = { bindings: ['orders/billing', 'clicks/billing', 'clicks/audit'], packet: 2 }
 
@@ -41,7 +42,7 @@ async function fill(broker: Broker | undefined): Promise<void> {
 
 function open({ host }: TestMachine, rootDir = '/store'): Broker {
   const store = { rootDir, commitLogDir: `${rootDir}/commitlog` }
-  return BrokerFixture.open({ host, store, features: [bindingState] }).broker
+  return ModuleFixture.open({ host, store, features: [bindingState] }).broker
 }
 
 async function filledMachine() {
@@ -78,7 +79,7 @@ describe('tables that src/ does not know', () => {
 
   it('report no loss after a kill before their first value is confirmed', async () => {
     const machine = new TestMachine()
-    const { broker } = BrokerFixture.open({
+    const { broker } = ModuleFixture.open({
       host: { ...machine.host, bootId: 'one' },
       store: { flushDiskType: 'SYNC_FLUSH' },
       features: [bindingState],
@@ -87,7 +88,7 @@ describe('tables that src/ does not know', () => {
     void stateOf(broker).receipts.put({ client: 'c', packet: 1 })
     await machine.clock.settle()
     assert.equal(contentOf(broker).packet, undefined)
-    const next = BrokerFixture.open({
+    const next = ModuleFixture.open({
       host: { ...afterKill(machine).host, bootId: 'one' },
       features: [bindingState],
     }).broker
@@ -120,14 +121,14 @@ describe('tables that src/ does not know', () => {
     await test.stopBroker()
     const [master, slave] = await groupOf(t, test, 2)
     assert.ok(master && slave)
-    master.moreProtocols = moreProtocols
+    master.moreModules = moreModules
     await master.start()
     await fill(master.system?.broker)
     await slave.start()
     await eventually(() => assert.match(slave.status?.self.problem ?? '', /does not know the table bindings/))
     assert.equal(slave.system?.broker?.store.log.end, 0)
     await slave.stop()
-    slave.moreProtocols = moreProtocols
+    slave.moreModules = moreModules
     await slave.start()
     await until(() => slave.system?.broker?.store.confirmedEnd === master.system?.broker?.store.log.end)
     await master.stop()
@@ -138,7 +139,7 @@ describe('tables that src/ does not know', () => {
 
   it('have exactly their committed entries after Raft failovers [sweep]', async (t) => {
     const group = await RaftGroup.create(t)
-    for (const member of group.members) member.moreProtocols = moreProtocols
+    for (const member of group.members) member.moreModules = moreModules
     const first = await group.startAll()
     await group.topic('orders')
     // no snapshot has the table yet
@@ -160,8 +161,8 @@ describe('tables that src/ does not know', () => {
 })
 
 it('each replicated table that TernMQ 0.2.0 would drop requires a feature level', () => {
-  const features = protocols.flatMap((protocol) => protocol.features ?? [])
-  const { tables } = BrokerFixture.make({ settings: { isRaftMember: true }, features }).broker
+  const features = modules.flatMap((module: Module) => module.features)
+  const { tables } = ModuleFixture.make({ settings: { isRaftMember: true }, features }).broker.metadata
   const keys = tables
     .filter(({ isOwn, requires }) => !isOwn && !requires)
     .map(({ journalKind }) => journalKind)

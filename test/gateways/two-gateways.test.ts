@@ -1,16 +1,17 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Consumer, MessageQueue } from '#ternmq/client/index.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { connectLine, type LineClient } from './line-client.ts'
-import { lineProtocol } from './line-protocol.ts'
+import { lineModule } from './line-protocol.ts'
 
 /** Starts a broker with both gateways, a topic, and one client per gateway. */
 async function start(t: TestContext, queueCount = 1) {
-  const system = await TestSystem.start(t, { moreProtocols: [lineProtocol], settings: { linePort: '0' } })
+  const system = await TestSystem.start(t, { moreModules: [lineModule], settings: { linePort: '0' } })
   const client = await system.client()
   await client.admin.createTopic({ topic: 'orders', queueCount })
   await untilTopic(client, 'orders')
@@ -82,7 +83,8 @@ describe('two gateways of one broker', () => {
     await until(() => queuesOf(consumer).length === 1)
     const [kept] = queuesOf(consumer)
     const holderOf = (queueId: number) =>
-      system.broker?.locks.holder('g', { topic: 'orders', queueId }, Date.now())?.clientId
+      system.broker?.feature(rocketmqModel).locks.holder('g', { topic: 'orders', queueId }, Date.now())
+        ?.clientId
     const queueId = kept?.queueId ?? -1
     await until(() => holderOf(1 - queueId)?.startsWith('line-') === true)
     const holder = holderOf(queueId)

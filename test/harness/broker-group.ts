@@ -5,7 +5,7 @@ import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import type { Host } from '#ternmq/base/host.ts'
 import { RELEASE } from '#ternmq/base/release.ts'
-import type { Protocol } from '#ternmq/modules/contract/protocol.ts'
+import type { Module } from '#ternmq/modules/contract/module.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
@@ -20,7 +20,7 @@ export class GroupBroker {
   /** The release that it plays, from its next start on. */
   release = RELEASE
   /** Protocols besides the built-in ones, from its next start on. */
-  moreProtocols: readonly Protocol[] = []
+  moreModules: readonly Module[] = []
   readonly settings: Readonly<Record<string, string>>
 
   constructor(settings: Readonly<Record<string, string>>) {
@@ -49,7 +49,7 @@ export class GroupBroker {
     }
     const flags = { ...this.settings, ...changed }
     const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
-    const config = await loadConfig(host, { ...line, moreProtocols: this.moreProtocols })
+    const config = await loadConfig(host, { ...line, moreModules: this.moreModules })
     const hasNamesrv = this.settings.namesrvPort !== undefined
     this.system = new System({ host, config, processId: 1, hasNamesrv, hasBroker: true })
     await this.system.start()

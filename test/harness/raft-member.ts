@@ -7,7 +7,7 @@ import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import type { Clock, Connection, Disk, Host, Net } from '#ternmq/base/host.ts'
 import { RELEASE } from '#ternmq/base/release.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import type { Protocol } from '#ternmq/modules/contract/protocol.ts'
+import type { Module } from '#ternmq/modules/contract/module.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System, type SystemOptions } from '#ternmq/server/system/system.ts'
@@ -26,7 +26,7 @@ export class RaftMember {
   /** The release that it plays, from its next start on. */
   release = RELEASE
   /** Protocols besides the built-in ones, from its next start on. */
-  moreProtocols: readonly Protocol[] = []
+  moreModules: readonly Module[] = []
   /** How far its wall clock is ahead, from its next start on. */
   aheadMs = 0
   /** Replaces the machine's clock and `aheadMs`, from its next start on. */
@@ -90,7 +90,7 @@ export class RaftMember {
     }
     const flags = { ...this.settings, ...changed }
     const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
-    const config = await loadConfig(host, { ...line, moreProtocols: this.moreProtocols })
+    const config = await loadConfig(host, { ...line, moreModules: this.moreModules })
     const system = new System({ host, config, processId: 1, ...this.runs })
     await system.start()
     this.system = system

@@ -2,14 +2,7 @@ import assert from 'node:assert/strict'
 import { existsSync, readdirSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { sourceOf } from './summary.ts'
-import {
-  chooseTests,
-  FURTHER_NAMES,
-  GATEWAY_TESTS,
-  named,
-  PROTOCOL_TESTS,
-  TEXT_TESTS,
-} from './test-choice.ts'
+import { chooseTests, FURTHER_NAMES, named, PROTOCOL_TESTS, TEXT_TESTS } from './test-choice.ts'
 
 const TESTS = [
   'bench/soak/result.test.ts',
@@ -18,8 +11,8 @@ const TESTS = [
   'src/modules/amqp/amqp091/limits.test.ts',
   'src/modules/amqp/amqp10/links.test.ts',
   'src/modules/mqtt/model/wills.test.ts',
-  'test/e2e/amqp-topics.test.ts',
-  'test/e2e/jms-ports.test.ts',
+  'test/e2e/bridge/amqp-topics.test.ts',
+  'test/e2e/amqp/jms-ports.test.ts',
   'test/e2e/mqtt/wills.test.ts',
   'test/e2e/queue-verbs.test.ts',
   'test/e2e/retry.test.ts',
@@ -33,9 +26,13 @@ function chosen(path: string, tests = TESTS): readonly string[] | undefined {
 
 describe('the tests of a change', () => {
   const cases = {
-    'src/modules/amqp/amqp091/codec/frame.ts': ['src/modules/amqp/amqp091/limits.test.ts', 'test/e2e/amqp-topics.test.ts'],
-    'src/modules/amqp/amqp10': ['src/modules/amqp/amqp10/links.test.ts', 'test/e2e/jms-ports.test.ts'],
-    'src/modules/rocketmq/remoting/send.ts': ['test/e2e/retry.test.ts'],
+    'src/modules/amqp/amqp091/codec/frame.ts': [
+      'src/modules/amqp/amqp091/limits.test.ts',
+      'src/modules/amqp/amqp10/links.test.ts',
+      'test/e2e/amqp/jms-ports.test.ts',
+    ],
+    'src/modules/bridge': ['test/e2e/bridge/amqp-topics.test.ts'],
+    'src/modules/rocketmq/remoting/send.ts': ['src/modules/rocketmq/model/retry/retry.test.ts'],
     'src/modules/mqtt/module.ts': ['src/modules/mqtt/model/wills.test.ts', 'test/e2e/mqtt/wills.test.ts'],
     'src/admin/verbs/queue.ts': ['src/admin/table.test.ts', 'test/e2e/queue-verbs.test.ts'],
     'src/modules/amqp/amqp091/README.md': ['test/reference-docs.test.ts'],
@@ -47,8 +44,12 @@ describe('the tests of a change', () => {
   for (const [path, files] of Object.entries(cases))
     it(`are chosen by name for ${path}`, () => assert.deepEqual(chosen(path), files))
 
-  it('are all unit tests and one file per protocol below the gateways, also for a new layer', () => {
-    const files = [...TESTS.slice(1, 6), 'test/e2e/amqp-topics.test.ts', 'test/e2e/jms-ports.test.ts']
+  it('are all unit tests and one file per protocol below the modules, also for a new layer', () => {
+    const files = [
+      ...TESTS.slice(1, 6),
+      'test/e2e/bridge/amqp-topics.test.ts',
+      'test/e2e/amqp/jms-ports.test.ts',
+    ]
     for (const path of ['src/store/log.ts', 'src/modules/contract/port.ts', 'src/new/a.ts', 'package.json'])
       assert.deepEqual(chosen(path), files, path)
   })
@@ -71,33 +72,26 @@ describe('the rules that choose tests', () => {
     .filter((name) => name.endsWith('.test.js') && !name.includes('.sweep.'))
     .map((name) => sourceOf(`dist/${name}`))
   const outside = tests.filter((test) => test.startsWith('test/'))
-  const protocols = ['src/gateways', 'src/modules']
-    .filter((parent) => existsSync(parent))
-    .flatMap((parent) => readdirSync(parent).map((name) => `${parent}/${name}`))
+  const modules = readdirSync('src/modules').filter((name) => existsSync(`src/modules/${name}/module.ts`))
 
   it('name only tests and folders that exist', () => {
-    const names = [...PROTOCOL_TESTS, ...GATEWAY_TESTS, ...TEXT_TESTS]
+    const names = [...PROTOCOL_TESTS, ...TEXT_TESTS]
     const further = Object.values(FURTHER_NAMES).flat()
     const isMissing = (name: string): boolean =>
       named(names.includes(name) ? outside : tests, [name]).length === 0
     assert.deepEqual([...names, ...further].filter(isMissing), [])
-    const isFolder = (name: string): boolean =>
-      existsSync(`src/${name}`) || protocols.some((folder) => folder.endsWith(`/${name}`))
+    const isFolder = (name: string): boolean => existsSync(`src/${name}`)
     assert.deepEqual(
       Object.keys(FURTHER_NAMES).filter((name) => !isFolder(name)),
       [],
     )
   })
 
-  it('choose unit tests and end-to-end tests for each protocol', () => {
-    assert.ok(protocols.length > 0)
-    for (const folder of protocols) {
-      const files = chosen(`${folder}/a.ts`, tests) ?? []
-      for (const start of [`${folder}/`, 'test/e2e/'])
-        assert.ok(
-          files.some((file) => file.startsWith(start)),
-          `no test in ${start} for ${folder}`,
-        )
+  it('choose the unit tests and end-to-end tests of a module, and no others', () => {
+    assert.ok(modules.length > 0)
+    for (const name of modules) {
+      const folders = chosen(`src/modules/${name}/a.ts`, tests)?.map((file) => file.split('/', 3).join('/'))
+      assert.deepEqual(new Set(folders), new Set([`src/modules/${name}`, `test/e2e/${name}`]))
     }
   })
 })

@@ -23,17 +23,18 @@ export const PROTOCOL_TESTS = [
   'jms-ports',
 ]
 
+/** The simulations of a module besides the one with its name. */
+const MODULE_SIMULATIONS: Readonly<Record<string, readonly string[]>> = {
+  rocketmq: ['cluster', 'grpc'],
+  amqp: ['queues', 'jms'],
+  bridge: ['spread'],
+}
+
 /**
- * A test belongs to a folder if its path has the name of the folder, or one of these, as whole words. Each protocol is
- * found without an entry. Any other layer without an entry counts as one below the gateways.
+ * A test belongs to one of these layers if its path has the name of the layer, or one of the further names, as whole
+ * words. All modules use the layers without an entry.
  */
 export const FURTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
-  rocketmq: ['send-and-consume', 'replay', 'sdk', 'retry', 'order', 'timers'],
-  amqp: ['management'],
-  amqp10: ['jms'],
-  openwire: ['jms'],
-  stomp: ['jms'],
-  jms: ['amqp10', 'openwire', 'stomp'],
   admin: ['verb', 'verbs', 'cli'],
   alerts: [],
   backup: ['restore'],
@@ -46,13 +47,10 @@ export const FURTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
   tiering: ['tier', 'tiered'],
 }
 
-/** Tests that all gateways must pass. */
-export const GATEWAY_TESTS = ['test/gateways/contract', 'stored-messages']
-
 /** Tests that read sources and documents as text. */
 export const TEXT_TESTS = ['docs', 'reliability-page', 'architecture']
 
-/** Besides the layers below the gateways, all tests depend on these. */
+/** Besides the layers below the modules, all tests depend on these. */
 const SHARED =
   /^(engine\/|package(-lock)?\.json$|tsconfig|scripts\/(build|bundle|code-cache|test)|test\/(harness|fixtures)(\/|$))/
 
@@ -79,10 +77,10 @@ function choiceFor(path: string, tests: readonly string[]): Choice {
     return { reason: `${path}: itself, with its sweeps`, files: [path], hasSweeps: true }
   if (path.endsWith('.test.ts')) return { reason: `${path}: deleted`, files: [] }
   if (/\.md$|^docs(\/|$)/.test(path)) return { reason: 'documents', files: named(tests, TEXT_TESTS) }
-  const protocol = /^src\/(?:gateways|modules)\/(?!contract(?:\/|$))([^/]+)/.exec(path)
-  if (protocol) return ofFolder(protocol[0], tests, GATEWAY_TESTS)
+  const module = /^src\/modules\/(?!(?:contract|test-kit)(?:\/|$))([^/]+)/.exec(path)?.[1]
+  if (module) return ofModule(module, tests)
   const layer = /^(?:src\/)?([^/]+)/.exec(path)?.[1] ?? ''
-  if (Object.hasOwn(FURTHER_NAMES, layer)) return ofFolder(`src/${layer}`, tests, [])
+  if (Object.hasOwn(FURTHER_NAMES, layer)) return ofFolder(`src/${layer}`, tests)
   if (/^src(\/|$)/.test(path) || SHARED.test(path)) {
     const files = tests.filter((test) => /^(src|test\/harness)\//.test(test))
     return {
@@ -93,15 +91,24 @@ function choiceFor(path: string, tests: readonly string[]): Choice {
   return ofNearestFolder(path, tests)
 }
 
-function ofFolder(folder: string, tests: readonly string[], shared: readonly string[]): Choice {
+function ofModule(name: string, tests: readonly string[]): Choice {
+  const folders = [`src/modules/${name}/`, `test/e2e/${name}/`]
+  return {
+    reason: `module ${name}: the tests in ${folders.join(' and ')}`,
+    files: tests.filter((test) => folders.some((folder) => test.startsWith(folder))),
+    names: [name, ...(MODULE_SIMULATIONS[name] ?? [])],
+  }
+}
+
+function ofFolder(folder: string, tests: readonly string[]): Choice {
   const name = folder.slice(folder.lastIndexOf('/') + 1)
   const names = [name, ...(FURTHER_NAMES[name] ?? [])]
   // in src/, a word such as `retry` also names tests of other layers
-  const isNear = (test: string): boolean => /^(?!src\/)|^src\/(gateways|modules|testing)\//.test(test)
+  const isNear = (test: string): boolean => /^(?!src\/)|^src\/(modules|testing)\//.test(test)
   const own = tests.filter((test) => test.startsWith(`${folder}/`))
   return {
     reason: `${folder}: its tests, and those named ${names.join(', ')}`,
-    files: [...new Set([...own, ...named(tests.filter(isNear), [...names, ...shared])])],
+    files: [...new Set([...own, ...named(tests.filter(isNear), names)])],
     names,
   }
 }

@@ -2,17 +2,20 @@ import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { addAdminCommands } from '#ternmq/admin/cli/commands.ts'
 import type { CliEnvironment } from '#ternmq/admin/cli/environment.ts'
+import { calledWord } from '#ternmq/admin/cli/words.ts'
 import { reachWith } from '#ternmq/admin/reach.ts'
-import { calledWord } from '#ternmq/admin/verb-files.ts'
-import { verbs } from '#ternmq/admin/verbs.ts'
+import type { ModuleTools, Verb } from '#ternmq/admin/verb.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import type { Clock, Endpoint } from '#ternmq/base/host.ts'
 import { connectAs } from '#ternmq/client/connect.ts'
 import type { AdminRequest, ConnectOptions } from '#ternmq/client/index.ts'
+import type { Module } from '#ternmq/modules/contract/module.ts'
 import { rabbitmqClients } from '#ternmq/server/cli/rabbitmq-clients.ts'
 import { storeTool } from '#ternmq/server/cli/store-commands.ts'
+import { nouns, shortcuts } from '#ternmq/server/commands.ts'
 import { DIALECTS } from '#ternmq/server/dialects.ts'
+import { offeredTools, verbs } from '#ternmq/server/offers.ts'
 import { FaultLog, type TestSystem } from './test-system.ts'
 
 /** Output and exit code of a command. */
@@ -51,6 +54,9 @@ export class TestCli {
   readonly #variables: Record<string, string>
 
   /** @param system not required for local commands */
+  /** What a module outside of `src/` adds to the command line. */
+  more: { nouns: Module['nouns']; verbs: readonly Verb[]; tools: readonly ModuleTools[] } | undefined
+
   constructor(system?: Pick<TestSystem, 'namesrv'>) {
     this.#variables = system ? { NAMESRV_ADDR: system.namesrv } : {}
   }
@@ -64,10 +70,13 @@ export class TestCli {
     const printed = { out: '', error: '' }
     let exitCode = 0
     const program = new Command('ternmq').exitOverride()
+    const all = [...verbs, ...(this.more?.verbs ?? [])]
     const environment: CliEnvironment = {
       variables: { ...this.#variables, TERNMQ_ACCESS_KEY: this.credentials?.accessKey },
       configDir: '/config',
       dialects: DIALECTS,
+      modules: async () => [...(await offeredTools()), ...(this.more?.tools ?? [])],
+      commands: { nouns: { ...nouns, ...this.more?.nouns }, shortcuts, all: async () => all },
       clock: this.clock,
       log: new FaultLog(),
       isTerminal: this.isTerminal,
@@ -124,7 +133,7 @@ export class TestCli {
     }
     // as the program does, because adding all verbs takes longer than most commands
     const word = calledWord(words)
-    const called = word === 'completion' ? verbs : verbs.filter(({ name, noun }) => (noun || name) === word)
+    const called = word === 'completion' ? all : all.filter(({ name, noun }) => (noun || name) === word)
     addAdminCommands(program, environment, called, (code) => {
       exitCode = code
     })

@@ -10,7 +10,7 @@ import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import type { Clock, Disk, Endpoint, Host } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { type Client, type ConnectOptions, connect } from '#ternmq/client/index.ts'
-import type { Protocol } from '#ternmq/modules/contract/protocol.ts'
+import type { Module } from '#ternmq/modules/contract/module.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
 import { eventually } from './eventually.ts'
@@ -39,7 +39,7 @@ export interface TestSystemOptions {
   /** Whether the brokers check for alerts and record their history, as real ones do. Default: false. */
   readonly isWatched?: boolean
   /** Protocols besides the built-in ones. */
-  readonly moreProtocols?: readonly Protocol[]
+  readonly moreModules?: readonly Module[]
   /** Clock of the brokers. Default: that of this machine. */
   readonly clock?: Clock
   /** Default: real buckets. */
@@ -67,7 +67,7 @@ export class TestSystem {
   namesrv = ''
   readonly #host: Host
   readonly #settings: Readonly<Record<string, string>>
-  readonly #moreProtocols: readonly Protocol[]
+  readonly #moreModules: readonly Module[]
   #namesrvSystem: System | undefined
   #brokerSystem: System | undefined
   #brokerPort = 0
@@ -80,11 +80,11 @@ export class TestSystem {
     settings: Readonly<Record<string, string>>,
     {
       clock,
-      moreProtocols,
+      moreModules,
       openBucket,
-    }: { clock: Clock; openBucket: Host['openBucket']; moreProtocols: readonly Protocol[] },
+    }: { clock: Clock; openBucket: Host['openBucket']; moreModules: readonly Module[] },
   ) {
-    this.#moreProtocols = moreProtocols
+    this.#moreModules = moreModules
     const { log } = this
     const net = new RealNet(log)
     this.#host = {
@@ -108,7 +108,7 @@ export class TestSystem {
     {
       clock = new RealClock(),
       isWatched = false,
-      moreProtocols = [],
+      moreModules = [],
       onDisk = false,
       openBucket,
       settings = {},
@@ -126,7 +126,7 @@ export class TestSystem {
         maxIndexNum: '4000',
         ...settings,
       },
-      { clock, moreProtocols, openBucket },
+      { clock, moreModules, openBucket },
     )
     system.#isWatched = isWatched
     t.after(async () => {
@@ -262,7 +262,7 @@ export class TestSystem {
   async #startPart(settings: Record<string, string>, part: 'namesrv' | 'broker'): Promise<System> {
     const flags = { ...this.#settings, ...settings }
     const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
-    const config = await loadConfig(this.#host, { ...line, moreProtocols: this.#moreProtocols })
+    const config = await loadConfig(this.#host, { ...line, moreModules: this.#moreModules })
     const isBroker = part === 'broker'
     const parts = {
       hasNamesrv: !isBroker,

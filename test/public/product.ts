@@ -1,11 +1,11 @@
 // Access to the product. No other file of this directory imports from src/.
 
 import { Command } from 'commander'
-import { verbs } from '#ternmq/admin/verbs.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
+import { metricsOfBroker } from '#ternmq/monitoring/metrics-page.ts'
 import { metricsPage, sourceOf } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { runCli } from '#ternmq/server/cli/cli.ts'
 import { environmentSettings, flagName } from '#ternmq/server/config/config.ts'
@@ -13,6 +13,7 @@ import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { settingNames, settingOf } from '#ternmq/server/config/settings.ts'
 import { startHttp } from '#ternmq/server/http/http.ts'
 import { METHODS, ROUTES } from '#ternmq/server/http/routes.ts'
+import { verbs } from '#ternmq/server/offers.ts'
 import { System } from '#ternmq/server/system/system.ts'
 
 export { environmentSettings, flagName, runCli, settingNames, settingOf, verbs }
@@ -55,7 +56,7 @@ export interface HttpObservation {
   readonly contentTypes: ReadonlyMap<string, string>
   /** Response of `/metrics`. */
   readonly metricsText: string
-  readonly gatewayMetrics: readonly { readonly name: string; readonly labels: readonly string[] }[]
+  readonly brokerMetrics: readonly { readonly name: string; readonly labels: readonly string[] }[]
 }
 
 /** Starts a broker in memory with its HTTP server, sends a request to each route, and stops it. */
@@ -82,8 +83,8 @@ async function askAll(serving: Parameters<typeof startHttp>[0]): Promise<HttpObs
   try {
     const contentTypes = new Map<string, string>()
     for (const { url } of routes) contentTypes.set(url, (await ask(url)).headers.get('content-type') ?? '')
-    const gatewayMetrics = serving.broker?.gatewayMetrics ?? []
-    return { routes, contentTypes, gatewayMetrics, metricsText: (await metricsPage(serving.broker)).text }
+    const brokerMetrics = serving.broker ? metricsOfBroker(serving.broker) : []
+    return { routes, contentTypes, brokerMetrics, metricsText: (await metricsPage(serving.broker)).text }
   } finally {
     await server.close()
   }

@@ -62,7 +62,7 @@ function flagEntry({ flags, long, mandatory, short }: Option, command: string): 
  * @param form `n`, the allowed values, or a name for a text
  */
 function valueFacts(command: string, flag: string, form: string): string[] {
-  const verb = verbs.find(({ noun, name }) => command.endsWith(` ${noun === '' ? name : `${noun} ${name}`}`))
+  const verb = verbs.find(({ noun, name }) => command === `ternmq ${noun === '' ? name : `${noun} ${name}`}`)
   const option = Object.entries(verb?.options ?? {}).find(([name]) => flagName(name) === flag)?.[1]
   const words = (option?.form ?? form).replace(/[<>]/g, '').split('|')
   const types = words.length > 1 ? words : [words[0] === 'n' ? 'integer' : 'text']

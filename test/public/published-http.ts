@@ -1,8 +1,7 @@
-import { offers } from '#ternmq/admin/calls/offers.ts'
 import { openApiDocument, pathOf } from '#ternmq/dashboard/api/openapi.ts'
-import { brokerMetrics } from '#ternmq/monitoring/broker-metrics.ts'
 import { exporterMetrics } from '#ternmq/monitoring/exporter/exporter-metrics.ts'
 import { processMetrics } from '#ternmq/monitoring/process-metrics.ts'
+import { api, offers } from '#ternmq/server/offers.ts'
 import type { Entry } from './entry.ts'
 import type { HttpObservation } from './product.ts'
 
@@ -27,7 +26,7 @@ function apiRoutes(): Entry[] {
   })
   // in a name, a dot would begin a member
   const uses = new Map<string, string[]>()
-  for (const [path, operations] of Object.entries(openApiDocument('').paths)) {
+  for (const [path, operations] of Object.entries(openApiDocument(api, '').paths)) {
     const [name = '', ending] = path.split('.')
     const methods = Object.keys(operations).map(
       (method) => method.toUpperCase() + (ending ? ` .${ending}` : ''),
@@ -44,14 +43,12 @@ function apiRoutes(): Entry[] {
 }
 
 /** Metrics with type, unit and labels, including those without values. */
-export async function publishedMetrics({ gatewayMetrics, metricsText }: HttpObservation): Promise<Entry[]> {
+export async function publishedMetrics({ brokerMetrics, metricsText }: HttpObservation): Promise<Entry[]> {
   const [, sharedText = ''] = /^process_cpu_seconds_total\{(.*)\}/m.exec(metricsText) ?? []
   const shared = [...sharedText.matchAll(/(\w+)="/g)].map(([, label]) => label)
   const ofPage = [...metricsText.matchAll(/^# TYPE (\w+) (\w+)$/gm)].map(([, name = '', type]) => {
     // the page does not show the labels of a metric without values
-    const labels =
-      [...processMetrics, ...brokerMetrics, ...gatewayMetrics].find((each) => each.name === name)?.labels ??
-      []
+    const labels = [...processMetrics, ...brokerMetrics].find((each) => each.name === name)?.labels ?? []
     const unit = /_(bytes|seconds|milliseconds)(?=_|$)/.exec(name)?.[1]
     const facts = [String(type), ...(unit ? [unit] : [])]
     return received(name, [...facts, ...[...shared, ...labels].map((label) => `label ${label}`)])

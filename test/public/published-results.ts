@@ -1,14 +1,15 @@
-import { offers } from '#ternmq/admin/calls/offers.ts'
 import { objectOf, type Schema } from '#ternmq/dashboard/api/fields.ts'
 import { ownFieldsOf, pathOf } from '#ternmq/dashboard/api/openapi.ts'
-import { shapes } from '#ternmq/dashboard/api/shapes.ts'
+import { api } from '#ternmq/server/offers.ts'
 import type { Entry } from './entry.ts'
 
 /** The rows and records of the HTTP API: which route returns which, and their fields. */
 export function publishedResults(): Entry[] {
-  const ofRoutes = offers.flatMap((offer) => entries(pathOf(offer), objectOf(ownFieldsOf(offer)), false))
+  const ofRoutes = api.offers.flatMap((offer) => entries(pathOf(offer), objectOf(ownFieldsOf(offer)), false))
   // the prefix keeps them apart from the exported types
-  const ofShapes = Object.entries(shapes).flatMap(([name, shape]) => entries(`schemas/${name}`, shape, false))
+  const ofShapes = Object.entries(api.shapes).flatMap(([name, shape]) =>
+    entries(`schemas/${name}`, shape, false),
+  )
   return [...ofRoutes, ...ofShapes]
 }
 

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { runToEnd } from '#ternmq/base/steps.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { type Replica, TestReplicas, tablesOf } from './test-replicas.ts'
@@ -119,7 +120,8 @@ function change(
   broker: Broker,
   each: Exclude<Step, { do: 'wait' | 'cut' | 'heal' | 'restart' | 'send' }>,
 ): void {
-  const { consumerFilters, groups, locks, offsets, pops, requestModes, topics } = broker
+  const { groups, offsets, topics } = broker
+  const { consumerFilters, locks, pops, requestModes } = broker.feature(rocketmqModel)
   const { group, queueId, topic } = each
   const nowMs = broker.host.clock.nowMs()
   switch (each.do) {

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { runToEnd } from '#ternmq/base/steps.ts'
-import type { BrokerFixture } from '#ternmq/broker/test-kit/broker-fixture.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { TestPops } from '#ternmq/modules/rocketmq/test-kit/test-pops.ts'
+import type { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
 import { SystemTopic } from '#ternmq/protocol/model/names.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { type Replica, TestReplicas } from './test-replicas.ts'
@@ -56,7 +57,7 @@ class Work {
       this.#half = { physicalOffset, queueOffset }
       if (ending) assert.equal(await this.#end(test, ending), undefined)
     }
-    const sentBack = broker.retry.sendBack({
+    const sentBack = broker.feature(rocketmqModel).retry.sendBack({
       physicalOffset: places[3] as number,
       group: 'billing',
       delayLevel: 0,
@@ -70,7 +71,7 @@ class Work {
   }
 
   async #send(
-    test: BrokerFixture,
+    test: ModuleFixture,
     body: string,
     properties: Readonly<Record<string, string>> = {},
     sysFlag = 0,
@@ -82,14 +83,16 @@ class Work {
     return at
   }
 
-  async #end(test: BrokerFixture, ending: 'COMMITTED' | 'ROLLED_BACK'): Promise<unknown> {
+  async #end(test: ModuleFixture, ending: 'COMMITTED' | 'ROLLED_BACK'): Promise<unknown> {
     const request = { group: 'tx', ...this.#half, ending, isFromCheck: false }
-    const ended = new Promise((resolve) => test.broker.transactions.end(request, resolve))
+    const ended = new Promise((resolve) =>
+      test.broker.feature(rocketmqModel).transactions.end(request, resolve),
+    )
     return this.replicas.clock.advanceUntilSettled(ended, COPY_MS)
   }
 
   /** Pops four messages and acknowledges two. */
-  async #pop(test: BrokerFixture): Promise<void> {
+  async #pop(test: ModuleFixture): Promise<void> {
     const pops = new TestPops(test, { topic: 'popped', invisibleMs: 15_000 })
     this.#poppedMs = test.clock.nowMs()
     // the response comes when the slave has the check point
@@ -104,7 +107,7 @@ class Work {
   }
 
   /** Checks the new master after some time. */
-  async end(test: BrokerFixture): Promise<void> {
+  async end(test: ModuleFixture): Promise<void> {
     const { clock } = this.replicas
     const { broker } = test
     assert.equal(broker.offsets.find('billing', 'orders')?.get(0), 7)

@@ -5,7 +5,8 @@ import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import { RELEASE } from '#ternmq/base/release.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { BrokerFixture, type StoreSettings, TEST_START_MS } from '#ternmq/broker/test-kit/broker-fixture.ts'
+import { type StoreSettings, TEST_START_MS } from '#ternmq/broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
 import { Epochs } from '#ternmq/replication/epochs.ts'
 import { HaMaster } from '#ternmq/replication/master/ha-master.ts'
 import { encodeTablesSync } from '#ternmq/replication/replica-tables.ts'
@@ -18,7 +19,7 @@ export interface Replica {
   readonly address: string
   readonly disk: FaultyDisk
   readonly clock: PausableClock
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly ha: HaMaster | HaSlave
 }
 
@@ -125,7 +126,7 @@ export class TestReplicas {
     disk: FaultyDisk,
     brokerId: number,
   ): {
-    readonly test: BrokerFixture
+    readonly test: ModuleFixture
     readonly parts: { readonly clock: PausableClock; readonly random: SeededRandom }
     readonly common: Pick<
       ConstructorParameters<typeof HaSlave>[0],
@@ -145,7 +146,7 @@ export class TestReplicas {
     }
     const settings = { brokerId, isSlave: brokerId > 0 }
     const store = { commitLogFileBytes: 256 * 1024, ...this.#store }
-    const test = BrokerFixture.make({ host, processClock: clock, settings, store })
+    const test = ModuleFixture.make({ host, processClock: clock, settings, store })
     const { broker } = test
     const { brokerClusterName: clusterName, brokerName } = broker.settings
     return {

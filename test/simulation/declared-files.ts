@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { FileCatalogue } from '#ternmq/base/file-catalogue.ts'
-import { protocols } from '#ternmq/server/protocols.ts'
+import { modules } from '#ternmq/server/modules.ts'
 import { catalogueOf } from '#ternmq/server/system/catalogue.ts'
 import { declaredTableFiles } from '#ternmq/server/test-kit/declared-tables.ts'
 
 export const STORE = '/store/'
 
-export const declared = new FileCatalogue([...catalogueOf(protocols).all, ...declaredTableFiles()])
+export const declared = new FileCatalogue([...catalogueOf(modules).all, ...declaredTableFiles()])
 
 /** A thread runs one schedule at a time. */
 const undeclared = new Set<string>()

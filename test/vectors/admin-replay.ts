@@ -2,17 +2,21 @@ import { MqError } from '#ternmq/base/errors.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '#ternmq/base/steps.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { BrokerFixture, silentChannel } from '#ternmq/broker/test-kit/broker-fixture.ts'
+import { silentChannel } from '#ternmq/broker/test-kit/broker-fixture.ts'
 import { brokerInfoHandlers } from '#ternmq/modules/rocketmq/remoting/admin/broker-info.ts'
 import { brokerConfigHandlers } from '#ternmq/modules/rocketmq/remoting/admin/config-requests.ts'
 import { groupHandlers } from '#ternmq/modules/rocketmq/remoting/admin/groups.ts'
 import { messageHandlers } from '#ternmq/modules/rocketmq/remoting/admin/messages.ts'
 import { consumeProgressHandlers } from '#ternmq/modules/rocketmq/remoting/admin/progress-requests.ts'
 import { topicHandlers } from '#ternmq/modules/rocketmq/remoting/admin/topics.ts'
-import { type ClientCalls, connectionHandlers } from '#ternmq/modules/rocketmq/remoting/clients/connections.ts'
+import {
+  type ClientCalls,
+  connectionHandlers,
+} from '#ternmq/modules/rocketmq/remoting/clients/connections.ts'
 import { retryHandlers } from '#ternmq/modules/rocketmq/remoting/consume/retry.ts'
 import { recallHandlers } from '#ternmq/modules/rocketmq/remoting/send/recall.ts'
 import { anySenders } from '#ternmq/modules/rocketmq/remoting/test-kit/test-request.ts'
+import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
 import type { ConsumerConnection } from '#ternmq/protocol/body/consumer-connection.ts'
 import { languageNumber } from '#ternmq/protocol/frame/language.ts'
 import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts'
@@ -46,7 +50,7 @@ type Command = Parameters<ClientCalls['sendOneway']>[1]
  * gateway.
  */
 export class AdminReplay {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   /** Requests sent to clients. */
   readonly clientRequests: Command[] = []
   readonly #family: HandlerFamily
@@ -54,7 +58,7 @@ export class AdminReplay {
   #offset = 0
 
   constructor(settings: { useServerSideResetOffset?: boolean } = {}) {
-    this.test = BrokerFixture.open({
+    this.test = ModuleFixture.open({
       host: testHost(undefined, new VirtualClock(CAPTURE_MS)),
       settings: {
         brokerClusterName: 'GoldenCluster',

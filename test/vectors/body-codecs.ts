@@ -1,3 +1,9 @@
+import {
+  decodeAssignmentQuery,
+  decodeAssignments,
+  encodeAssignmentQuery,
+  encodeAssignments,
+} from '#ternmq/modules/rocketmq/model/bodies/query-assignment.ts'
 import { decodeBrokerStats, encodeBrokerStats } from '#ternmq/protocol/body/broker-stats-data.ts'
 import {
   decodeClientConfigCheck,
@@ -43,12 +49,6 @@ import {
   messageRequestModeTableJson,
 } from '#ternmq/protocol/body/message-request-mode.ts'
 import { decodeOffsetTable, encodeOffsetTable } from '#ternmq/protocol/body/offset-table.ts'
-import {
-  decodeAssignmentQuery,
-  decodeAssignments,
-  encodeAssignmentQuery,
-  encodeAssignments,
-} from '#ternmq/modules/rocketmq/model/bodies/query-assignment.ts'
 import {
   decodeRegisterBrokerBody,
   encodeRegisterBrokerBody,

@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '#ternmq/base/steps.ts'
-import { BrokerFixture, silentChannel } from '#ternmq/broker/test-kit/broker-fixture.ts'
+import { silentChannel } from '#ternmq/broker/test-kit/broker-fixture.ts'
 import type { ClientCalls } from '#ternmq/modules/rocketmq/remoting/clients/connections.ts'
 import { replyHandlers } from '#ternmq/modules/rocketmq/remoting/send/replies.ts'
 import { SendResponseWriter } from '#ternmq/modules/rocketmq/remoting/send/send-responses.ts'
+import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
 import { decodeCommand } from '#ternmq/protocol/frame/remoting-command.ts'
 import { Request } from '#ternmq/protocol/frame/request.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -36,7 +37,7 @@ describe('captured replies', () => {
     assert.ok(requests.length >= 2 && requests.length === pushes.length)
     for (const [index, vector] of requests.entries()) {
       const pushed: Parameters<ClientCalls['invoke']>[1][] = []
-      const test = BrokerFixture.open({
+      const test = ModuleFixture.open({
         host: testHost(undefined, new VirtualClock(1_795_223_413_000)),
         settings: { brokerClusterName: 'GoldenCluster', advertised: ADDRESS, storeHost: ADDRESS },
       })

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
-import { BrokerFixture } from '#ternmq/broker/test-kit/broker-fixture.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { clientChannelOf } from '#ternmq/modules/rocketmq/remoting/clients/client-requests.ts'
 import type { ClientCalls } from '#ternmq/modules/rocketmq/remoting/clients/connections.ts'
 import { endTransactionHandlers } from '#ternmq/modules/rocketmq/remoting/send/end-transaction.ts'
+import { ModuleFixture } from '#ternmq/modules/test-kit/module-fixture.ts'
 import { SerializeType } from '#ternmq/protocol/frame/frame.ts'
 import { HeaderScan } from '#ternmq/protocol/frame/header-scan.ts'
 import {
@@ -37,7 +38,7 @@ interface Half {
 /** A broker that replaces the captured one, with the half message of a frame. */
 class Replay {
   readonly clientRequests: Parameters<ClientCalls['sendOneway']>[1][] = []
-  readonly test = BrokerFixture.open({
+  readonly test = ModuleFixture.open({
     host: testHost(undefined, new VirtualClock(CAPTURE_MS)),
     settings: { brokerClusterName: 'GoldenCluster', advertised: ADDRESS, storeHost: ADDRESS },
     store: { commitLogFileBytes: 1024 * 1024 },
@@ -105,7 +106,11 @@ describe('captured transactions', () => {
       const response = responses.find(({ pair }) => pair === vector.pair)
       assert.equal(code, response?.decoded.code ?? 0, vector.name)
       assert.deepEqual(await replay.test.bodies('T_TRAN'), commitOrRollback === '8' ? ['m'] : [], vector.name)
-      assert.equal(replay.test.broker.transactions.count, commitOrRollback === '0' ? 1 : 0, vector.name)
+      assert.equal(
+        replay.test.broker.feature(rocketmqModel).transactions.count,
+        commitOrRollback === '0' ? 1 : 0,
+        vector.name,
+      )
       await replay.test.close()
     }
   })

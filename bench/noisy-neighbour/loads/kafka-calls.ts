@@ -1,7 +1,7 @@
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
+import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 import type { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { TestProducer } from '#ternmq/modules/kafka/test-kit/test-transactions.ts'
-import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 
 interface Result {
   readonly errorCode: number

@@ -2,11 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Client } from '../../client/index.ts'
+import { offeredTools, offers } from '../../server/offers.ts'
+import { offerNamed } from '../../server/test-kit/test-requests.ts'
 import { record, type Verb } from '../verb.ts'
 import { callOf } from './call.ts'
 import { type CallResult, callVerb } from './call-verb.ts'
-import { offerNamed } from './offers.ts'
-import { readings } from './present-state.ts'
 
 /** Calls an offered verb that does something else. */
 function callWith(
@@ -17,7 +17,13 @@ function callWith(
   const offer = offerNamed(words)
   assert(offer, words)
   return callVerb(callOf({ ...offer, verb: { ...offer.verb, run } }, options), {
-    ...{ client: {} as Client, user: undefined, dialects: [], clock: new VirtualClock(0) },
+    ...{
+      client: {} as Client,
+      user: undefined,
+      dialects: [],
+      modules: offeredTools,
+      clock: new VirtualClock(0),
+    },
     signal: new AbortController().signal,
     reach: async () => undefined,
   })
@@ -41,8 +47,10 @@ describe('callVerb', () => {
   })
 
   it('reads the state before a change with a verb that only reads', () => {
-    for (const [change, { words }] of Object.entries(readings))
-      assert.deepEqual([offerNamed(change)?.changes, offerNamed(words)?.changes], [true, false], change)
+    const declared = offers.filter(({ verb }) => verb.api?.present)
+    assert.equal(declared.length, 16)
+    for (const { changes, present, words } of declared)
+      assert.deepEqual([changes, present?.offer.changes], [true, false], words)
   })
 
   it('gives a verb no files', async () => {

@@ -4,6 +4,7 @@ import type { Client } from '../../client/index.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import { Cluster, type Fields, type Hints } from '../cluster/cluster.ts'
+import type { RequestId } from '../cluster/servers.ts'
 import { Dialects } from '../dialects/dialects.ts'
 import { spelledContext, spelledOutput } from '../dialects/spelled-output.ts'
 import { Spelling } from '../dialects/spelling.ts'
@@ -32,6 +33,7 @@ export interface CallContext {
   readonly user: string | undefined
   readonly clock: Clock
   readonly dialects: readonly Dialect[]
+  readonly modules: VerbContext['modules']
   readonly signal: AbortSignal
   /** As in `VerbContext`. */
   readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
@@ -184,7 +186,7 @@ class PacedCluster extends Cluster {
 
   override async broker(
     address: string,
-    code: number,
+    code: RequestId,
     fields?: Fields,
     body?: Buffer,
   ): Promise<RemotingCommand> {
@@ -231,6 +233,7 @@ function verbContextOf(
     print: (row) => collected.print(row),
     whenRead: context.whenRead,
     schemas: context.schemas,
+    modules: context.modules,
     redraw: () => undefined,
     notify,
     warn,

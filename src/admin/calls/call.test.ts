@@ -2,9 +2,10 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { describe, it } from 'node:test'
 import { shellWord } from '../../base/written/shell-word.ts'
+import { offers, verbs } from '../../server/offers.ts'
+import { offerNamed } from '../../server/test-kit/test-requests.ts'
 import { type Call, callOf, commandOf } from './call.ts'
 import { ADDRESS_OPTIONS } from './known-addresses.ts'
-import { offeredTerms, offerNamed, offers } from './offers.ts'
 
 function call(words: string, options: Readonly<Record<string, unknown>>): Call {
   const offer = offerNamed(words)
@@ -14,7 +15,8 @@ function call(words: string, options: Readonly<Record<string, unknown>>): Call {
 
 describe('the offered verbs', () => {
   it('all exist', () => {
-    assert.deepEqual(offers.map(({ words }) => words).sort(), Object.keys(offeredTerms).sort())
+    assert.equal(new Set(offers.map(({ words }) => words)).size, verbs.filter(({ api }) => api).length)
+    for (const { api, mcp, name } of verbs) assert.ok(api || !mcp, `${name} is a tool, but has no api`)
   })
 
   it('have no option with a file, and none with an address that is not checked', () => {

@@ -2,7 +2,6 @@ import { Command, Help, Option } from 'commander'
 import { MqError } from '../../base/errors.ts'
 import { flagOf, type Option as VerbOption } from '../option.ts'
 import type { Verb } from '../verb.ts'
-import { nouns, shortcuts } from '../verb-files.ts'
 import { addContexts } from './context-commands.ts'
 import { namesrvOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
@@ -20,7 +19,7 @@ export function addCalledVerbs(
 ): void {
   addSharedOptions(program)
   const noun = verbs[0]?.noun ?? ''
-  const parent = noun === '' ? program : addNoun(program, noun, nouns[noun] ?? '')
+  const parent = noun === '' ? program : addNoun(program, noun, environment.commands.nouns[noun] ?? '')
   for (const verb of verbs) addVerb(parent, verb, environment, onDone)
 }
 
@@ -42,7 +41,7 @@ export function addAdminCommands(
 ): void {
   addSharedOptions(program)
   const listed: Command[] = []
-  for (const [noun, about] of Object.entries(nouns)) {
+  for (const [noun, about] of Object.entries(environment.commands.nouns)) {
     const heading = rocketmqNouns.has(noun) ? 'RocketMQ only:' : 'Cluster commands:'
     program.commandsGroup(heading)
     // `ternmq broker` without a verb starts a broker, so it is a command already
@@ -54,7 +53,7 @@ export function addAdminCommands(
   listNouns(program, listed)
   program.commandsGroup('Shortcuts:')
   for (const verb of verbs) if (verb.noun === '') addVerb(program, verb, environment, onDone)
-  listShortcuts(program)
+  listShortcuts(program, environment)
   program.commandsGroup('Command line:').helpCommand('help [command]', 'print help for a command')
   addContexts(program, environment)
   addMqadmin(program, environment, onDone)
@@ -64,14 +63,14 @@ export function addAdminCommands(
     .argument('<shell>', 'bash, zsh or fish')
     .action(async (shell: string) => {
       const { completionScript } = await import('./completion.ts')
-      show(environment, completionScript(program, shell))
+      show(environment, completionScript(program, shell, verbs))
     })
 }
 
 /** Adds a command without options for each shortcut whose verb is not loaded. */
-function listShortcuts(program: Command): void {
+function listShortcuts(program: Command, environment: CliEnvironment): void {
   const added = new Set(program.commands.map((each) => each.name()))
-  for (const [name, about] of Object.entries(shortcuts))
+  for (const [name, about] of Object.entries(environment.commands.shortcuts))
     if (!added.has(name)) program.command(name).description(about)
 }
 

@@ -1,5 +1,6 @@
 import type { Command, Option } from 'commander'
 import { MqError } from '../../base/errors.ts'
+import type { Verb } from '../verb.ts'
 import { mqadminEntries } from './mqadmin.ts'
 
 const shells: Readonly<Record<string, (places: readonly Place[]) => string>> = {
@@ -12,9 +13,9 @@ const shells: Readonly<Record<string, (places: readonly Place[]) => string>> = {
  * Returns a script that completes nouns, verbs, flags and their values.
  * @throws MqError invalidParameter for an unknown shell
  */
-export function completionScript(program: Command, shell: string): string {
+export function completionScript(program: Command, shell: string, verbs: readonly Verb[]): string {
   const script = shells[shell]
-  if (script) return script(placesOf(program))
+  if (script) return script(placesOf(program, verbs))
   throw new MqError(
     'invalidParameter',
     `shell must be one of ${Object.keys(shells).join(', ')}, got "${shell}"`,
@@ -43,7 +44,7 @@ const CONTEXTS = 'ternmq context list --names 2>/dev/null'
 /** The word before the name of a context, after the path of its command. */
 const BEFORE_CONTEXT = "*' --context'|'context use use'|'context remove remove'"
 
-function placesOf(program: Command): Place[] {
+function placesOf(program: Command, verbs: readonly Verb[]): Place[] {
   const places: Place[] = []
   const visit = (command: Command, path: string): void => {
     const commands = command.commands.map((each) => [each.name(), each.description()] as const)
@@ -51,7 +52,7 @@ function placesOf(program: Command): Place[] {
     places.push({
       path,
       commands:
-        path === 'mqadmin' ? mqadminEntries().map(({ name, verb }) => [name, verb] as const) : commands,
+        path === 'mqadmin' ? mqadminEntries(verbs).map(({ name, verb }) => [name, verb] as const) : commands,
       flags: options.map(({ long, description }) => [long ?? '', description] as const),
       values: options.flatMap((option) =>
         takesValue(option)

@@ -2,11 +2,11 @@ import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
-import type { Machine } from '../reports/capacity/machine.ts'
 import type { Terminal } from '../output/terminal.ts'
 import type { RabbitmqLinks } from '../rabbitmq-links.ts'
+import type { Machine } from '../reports/capacity/machine.ts'
 import type { StoreTool } from '../store-tool.ts'
-import type { VerbContext } from '../verb.ts'
+import type { Verb, VerbContext } from '../verb.ts'
 
 /**
  * Everything outside that the command line uses. `server` implements it with the process, tests
@@ -18,6 +18,13 @@ export interface CliEnvironment extends Terminal {
   readonly clock: Clock
   readonly log: Logger
   readonly dialects: readonly Dialect[]
+  readonly modules: VerbContext['modules']
+  /** Those of the core and of all modules. */
+  readonly commands: {
+    readonly nouns: Readonly<Record<string, string>>
+    readonly shortcuts: Readonly<Record<string, string>>
+    all(): Promise<readonly Verb[]>
+  }
   /** Whether standard error is a terminal. Then long operations show their progress. */
   readonly isErrorTerminal: boolean
   /** Aborted when the user interrupts. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClientError } from '../../client/client-error.ts'
 import type { ClientErrorCode } from '../../client/index.ts'
-import { verbs } from '../verbs.ts'
+import { verbs } from '../../server/offers.ts'
 import { errorText } from './error-text.ts'
 
 /** The text after an error of a server. */

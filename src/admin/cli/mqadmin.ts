@@ -1,6 +1,5 @@
 import { highestOf } from '../../base/lists.ts'
 import type { MqadminAlias, Verb } from '../verb.ts'
-import { verbs } from '../verbs.ts'
 import { namesrvOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
 import { ExitCode, runVerb } from './run-verb.ts'
@@ -22,12 +21,13 @@ export async function runMqadmin(
   before: Before,
   environment: CliEnvironment,
 ): Promise<number> {
+  const verbs = await environment.commands.all()
   // `mqadmin help updateTopic` prints the flags of a sub-command in RocketMQ
   const [name = 'help', ...rest] = argv[0] === 'help' && argv.length > 1 ? [...argv.slice(1, 2), '-h'] : argv
-  const found = findAlias(name)
+  const found = findAlias(verbs, name)
   if (!found) {
     const isHelp = ['help', '-h', '--help'].includes(name)
-    if (isHelp) show(environment, helpText())
+    if (isHelp) show(environment, helpText(verbs))
     else showError(environment, `ternmq: unknown sub-command ${name}. ternmq mqadmin help lists all.\n`)
     return isHelp ? ExitCode.OK : ExitCode.USAGE
   }
@@ -66,7 +66,7 @@ export interface MqadminEntry {
 }
 
 /** All mqadmin sub-commands, by name. */
-export function mqadminEntries(): MqadminEntry[] {
+export function mqadminEntries(verbs: readonly Verb[]): MqadminEntry[] {
   return verbs
     .flatMap((verb) => mqadminOf(verb))
     .toSorted((one, other) => (one.name.toLowerCase() < other.name.toLowerCase() ? -1 : 1))
@@ -76,7 +76,7 @@ function mqadminOf({ noun, name, mqadmin }: Verb): MqadminEntry[] {
   return mqadmin.map((alias) => ({ ...alias, verb: noun === '' ? name : `${noun} ${name}` }))
 }
 
-function findAlias(name: string): { verb: Verb; alias: MqadminAlias } | undefined {
+function findAlias(verbs: readonly Verb[], name: string): { verb: Verb; alias: MqadminAlias } | undefined {
   const wanted = name.toLowerCase()
   for (const verb of verbs) {
     const alias = verb.mqadmin.find((each) => each.name.toLowerCase() === wanted)
@@ -194,8 +194,8 @@ export function flagText(flag: string): string {
   return flag.length <= 2 ? `-${flag}` : `--${flag}`
 }
 
-function helpText(): string {
-  const entries = mqadminEntries()
+function helpText(verbs: readonly Verb[]): string {
+  const entries = mqadminEntries(verbs)
   const width = highestOf(entries.map((entry) => entry.name.length))
   const lines = entries.map((entry) => `  ${entry.name.padEnd(width)}  ternmq ${entry.verb}\n`)
   return `Usage: ternmq mqadmin <sub-command> <flags>\n\nSub-commands, and the TernMQ commands for the same:\n${lines.join('')}`

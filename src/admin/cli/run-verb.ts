@@ -207,6 +207,7 @@ function contextOf(
     print: (row, text) => printer.print(row, text),
     whenRead: environment.whenRead,
     rabbitmq: environment.rabbitmq,
+    modules: environment.modules,
     machine: environment.machine,
     schemas: environment.schemas,
     redraw: (output) => printer.redraw(output),

@@ -12,7 +12,8 @@ import { topicAt } from './broker-tables.ts'
 import { mapTogether } from './many-requests.ts'
 import { adviceForMaster, mostComplete } from './master-advice.ts'
 import { waitingBroker } from './refused-brokers.ts'
-import type { BrokerAddress, Fields, Servers } from './servers.ts'
+import type { BrokerAddress, Fields, RequestId, Servers } from './servers.ts'
+import { codeOf } from './servers.ts'
 
 export type { BrokerAddress, Fields } from './servers.ts'
 
@@ -66,16 +67,21 @@ export class Cluster implements Servers {
    * Sends a request to the broker at an address.
    * @throws ClientError notMaster when a slave has ignored a change
    */
-  async broker(address: string, code: number, fields: Fields = {}, body?: Buffer): Promise<RemotingCommand> {
+  async broker(
+    address: string,
+    code: RequestId,
+    fields: Fields = {},
+    body?: Buffer,
+  ): Promise<RemotingCommand> {
     const response = await this.#ask(address, code, fields, body)
     const reason = reasonIfIgnored(response)
     if (reason !== undefined) throw new ClientError('notMaster', reason)
     return response
   }
 
-  async #ask(address: string, code: number, fields: Fields, body?: Buffer): Promise<RemotingCommand> {
+  async #ask(address: string, code: RequestId, fields: Fields, body?: Buffer): Promise<RemotingCommand> {
     try {
-      return await this.client.admin.ask(address, requestOf(code, fields, body))
+      return await this.client.admin.ask(address, requestOf(codeOf(code), fields, body))
     } catch (error) {
       throw isUnsupported(error) ? unsupported(`server ${address}`, code, error) : error
     }
@@ -292,12 +298,12 @@ function isUnsupported(error: unknown): error is ClientError {
 }
 
 /** The error for an unsupported request, with its name: servers only return the number. */
-function unsupported(server: string, code: number, cause: ClientError, advice = ''): ClientError {
+function unsupported(server: string, code: RequestId, cause: ClientError, advice = ''): ClientError {
   const { responseCode } = cause
   const options = { cause, ...(responseCode !== undefined && { responseCode }) }
   return new ClientError(
     'notSupported',
-    `${server} does not support ${requestCodeName(code) ?? code}${advice && `. ${advice}`}`,
+    `${server} does not support ${typeof code === 'number' ? (requestCodeName(code) ?? code) : code.name}${advice && `. ${advice}`}`,
     options,
   )
 }

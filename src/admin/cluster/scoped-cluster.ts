@@ -16,6 +16,8 @@ import {
   type Hints,
   isMaster,
 } from './cluster.ts'
+import type { RequestId } from './servers.ts'
+import { codeOf } from './servers.ts'
 
 const SCOPED_CODES: readonly number[] = [
   RequestCode.GET_TOPIC_CONFIG,
@@ -49,11 +51,11 @@ export class ScopedCluster extends Cluster {
 
   override async broker(
     address: string,
-    code: number,
+    code: RequestId,
     fields: Fields = {},
     body?: Buffer,
   ): Promise<RemotingCommand> {
-    const scoped = SCOPED_CODES.includes(code) ? { ...fields, [SCOPE]: this.#scope } : fields
+    const scoped = SCOPED_CODES.includes(codeOf(code)) ? { ...fields, [SCOPE]: this.#scope } : fields
     const response = await super.broker(address, code, scoped, body)
     const { [CHANGED_GROUPS]: changed, [JOINED_GROUPS]: joined } = response.extFields
     if (joined) for (const name of [address, ...joined.split(';')]) this.#reached.add(name)

@@ -1,3 +1,4 @@
+import type { AdminCall } from '../../auth/requests/admin-call.ts'
 import type { Client } from '../../client/index.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 
@@ -21,5 +22,12 @@ export interface Servers {
    * Sends a request to the broker or NameServer at an address.
    * @throws ClientError notMaster when a slave has ignored a change
    */
-  broker(address: string, code: number, fields?: Fields, body?: Buffer): Promise<RemotingCommand>
+  broker(address: string, code: RequestId, fields?: Fields, body?: Buffer): Promise<RemotingCommand>
+}
+
+/** One of `RequestCode`, or the call of a module. */
+export type RequestId = number | AdminCall
+
+export function codeOf(request: RequestId): number {
+  return typeof request === 'number' ? request : request.code
 }

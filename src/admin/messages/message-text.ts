@@ -7,9 +7,9 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { BODY_BYTES_MAX, bodyOf, keysOf } from '../dialects/message-content.ts'
 import { displayed } from '../output/displayed.ts'
 import { timeCells } from '../output/rows.ts'
-import { idOf } from './resend/resend.ts'
 import { JsonOnly, type Output, type Row, table, type Value, type VerbContext } from '../verb.ts'
 import { contentCells } from './content-cells.ts'
+import { idOf } from './resend/resend.ts'
 import type { FoundMessage } from './topic-scan.ts'
 
 type Context = Pick<VerbContext, 'clock' | 'dialects'>

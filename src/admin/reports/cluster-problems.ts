@@ -1,8 +1,10 @@
 import { MqError, messageOf } from '../../base/errors.ts'
+import { pushAll } from '../../base/lists.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { holdsOfGroup } from '../groups/held-queues.ts'
+import type { ModuleTools } from '../verb.ts'
 import { brokerProblems, namesrvProblems, parkedProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'
 import { differenceProblems } from './difference-problems.ts'
@@ -10,8 +12,6 @@ import { stateOf } from './group-health.ts'
 import { groupProblems } from './group-problems.ts'
 import { groupSummaries, queuesOf } from './group-summaries.ts'
 import { type Problem, problemKinds } from './problem.ts'
-import { queueProblems, queueReportOf } from '../../modules/amqp/admin/queue-problems.ts'
-import { sessionProblems, sessionsReportOf } from '../../modules/mqtt/admin/session-problems.ts'
 import type { Survey } from './survey.ts'
 import { catalogueProblems } from './topologies.ts'
 
@@ -22,6 +22,7 @@ export async function clusterProblems(
   survey: Survey,
   { broker, cluster }: BrokerChoice,
   stuckMs: number,
+  modules: readonly Pick<ModuleTools, 'problems'>[],
 ): Promise<{ problems: Problem[]; leftOut: number }> {
   const choice = { broker, cluster }
   // if no broker responds, report that as a problem
@@ -36,11 +37,11 @@ export async function clusterProblems(
     brokerSummaries(survey, choice),
     groupSummaries(survey, choice, 'ages').catch(orNone),
     survey
-      .collect(choice, async (each) => [
-        ...(await parkedProblems(survey, each)),
-        ...queueProblems(each.brokerName, await queueReportOf(survey, each)),
-        ...sessionProblems(each.brokerName, await sessionsReportOf(survey, each)),
-      ])
+      .collect(choice, async (each) => {
+        const problems = await parkedProblems(survey, each)
+        for (const tools of modules) pushAll(problems, (await tools.problems?.(survey, each)) ?? [])
+        return problems
+      })
       .catch(orNone),
     differenceProblems(survey, choice),
     catalogueProblems(survey, choice),

@@ -13,6 +13,7 @@ import {
   isSilence,
 } from '../cluster/cluster.ts'
 import { isLacking } from '../cluster/lacking-request.ts'
+import type { RequestId } from '../cluster/servers.ts'
 import type { VerbContext } from '../verb.ts'
 
 /** How long a broker may take for its first response. */
@@ -55,7 +56,7 @@ export class Survey extends Cluster {
 
   override async broker(
     address: string,
-    code: number,
+    code: RequestId,
     fields?: Fields,
     body?: Buffer,
   ): Promise<RemotingCommand> {

@@ -4,9 +4,9 @@ import { decodeOperations, type OperationStatus } from '../../protocol/catalogue
 import type { Overview } from '../../protocol/catalogue/overview.ts'
 import type { CatalogueStatus } from '../../protocol/catalogue/status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { type BrokerChoice, isSilence } from '../cluster/cluster.ts'
 import { CatalogueReader, catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { isBehind, type Topology } from '../topology/catalogue/topology.ts'
-import { type BrokerChoice, isSilence } from '../cluster/cluster.ts'
 import { type Survey, unlessRefused } from './survey.ts'
 import { type TopologyProblem, topologyProblems } from './topology-problems.ts'
 

@@ -1,6 +1,7 @@
 import type { CATALOGUE_ALERT_KINDS } from '../../protocol/body/alerts.ts'
 import type { OperationStatus } from '../../protocol/catalogue/operations.ts'
 import { NO_LINK } from '../../protocol/catalogue/status.ts'
+import { ternmq } from '../output/shell-words.ts'
 import {
   type GroupState,
   groupStates,
@@ -9,7 +10,6 @@ import {
   memberTitle,
   type Topology,
 } from '../topology/catalogue/topology.ts'
-import { ternmq } from '../output/shell-words.ts'
 import type { Problem } from './problem.ts'
 
 const STUCK_MS = 600_000

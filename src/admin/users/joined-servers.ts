@@ -1,8 +1,8 @@
 import { USERS } from '../../protocol/catalogue/access-kinds.ts'
 import { DISPUTES, disputeKey } from '../../protocol/catalogue/disputes.ts'
 import type { FollowerState, Overview } from '../../protocol/catalogue/overview.ts'
-import { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import { type BrokerAddress, type BrokerChoice, isMaster } from '../cluster/cluster.ts'
+import { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import type { VerbContext } from '../verb.ts'
 
 /** The brokers that get a change of users, policies, quotas or devices from their catalogue. */

@@ -41,12 +41,18 @@ const aclFlags = {
 } as const
 
 /** A verb that sets permissions of a user for some resources. */
-function rightsVerb(name: string, about: string, { code, mqadmin }: { code: number; mqadmin: string }): Verb {
+function rightsVerb(
+  name: string,
+  about: string,
+  { code, mqadmin, tool }: { code: number; mqadmin: string; tool: string },
+): Verb {
   return verb('acl', name, {
     about,
     options: rights,
     positional: ['subject', 'resources', 'actions'],
     mqadmin: { name: mqadmin, flags: aclFlags },
+    api: { changes: true, record: 'ChangedUser', present: { words: 'acl list' } },
+    mcp: { about: tool },
     run: (context, input) => putRights(context, input, code),
   })
 }
@@ -111,6 +117,7 @@ const grant = rightsVerb(
   'allow or deny a user actions on resources, instead of its former policy for each of them',
   {
     code: RequestCode.AUTH_CREATE_ACL,
+    tool: 'Allows or denies a user actions on resources.',
     mqadmin: 'createAcl',
   },
 )
@@ -118,6 +125,7 @@ const grant = rightsVerb(
 const change = rightsVerb('change', 'change the permissions of a user for these resources', {
   code: RequestCode.AUTH_UPDATE_ACL,
   mqadmin: 'updateAcl',
+  tool: 'Replaces the permissions of a user for these resources.',
 })
 
 const revoke = deletion('acl', 'revoke', {
@@ -132,6 +140,8 @@ const revoke = deletion('acl', 'revoke', {
     name: 'deleteAcl',
     flags: { ...brokerFlags, 's,subject': 'subject', 'r,resources': 'resource' },
   },
+  api: { changes: true, record: 'ChangedUser', present: { words: 'acl list' } },
+  mcp: { about: 'Removes the permissions of a user for one resource, or all of them.' },
   async run(context, input) {
     const { cluster } = context
     const { resource, subject } = input
@@ -175,6 +185,8 @@ const list = verb('acl', 'list', {
     },
     { name: 'getAcl', flags: { ...brokerFlags, 's,subject': 'subject' } },
   ],
+  api: { changes: false, rows: 'Permission' },
+  mcp: { about: 'The permissions of users on each broker.', paging: 'skip' },
   async run(context, input) {
     const { cluster } = context
     const { items, failure } = await listOfAll(

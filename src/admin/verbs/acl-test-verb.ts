@@ -21,6 +21,11 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
     ...choice,
   },
   positional: ['user', 'resource', 'action'],
+  api: { changes: false, rows: 'PermissionTest' },
+  mcp: {
+    about: 'Shows whether a user may do an action on a resource, and which policy decides that.',
+    paging: 'skip',
+  },
   async run(context, { action, resource, sourceIp, user, ...chosen }) {
     const { cluster } = context
     // as the gateway for Kafka does

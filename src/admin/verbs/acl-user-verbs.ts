@@ -36,6 +36,14 @@ const createUser = verb('acl', 'create-user', {
     name: 'createUser',
     flags: { ...brokerFlags, 'u,username': 'username', 'p,password': 'password', 't,userType': 'type' },
   },
+  api: {
+    changes: true,
+    record: 'ChangedUser',
+    without: ['passwordFile'],
+    required: { password: 'secret key of the user' },
+    present: { words: 'acl users' },
+  },
+  mcp: { about: 'Creates a user. Its password stays in this conversation.' },
   async run(context, input) {
     const password = (await givenPassword(context, input)) ?? (await typedPassword(context))
     if (password === undefined)
@@ -66,6 +74,14 @@ const updateUser = verb('acl', 'update-user', {
       's,userStatus': 'status',
     },
   },
+  api: {
+    changes: true,
+    record: 'ChangedUser',
+    without: ['passwordFile'],
+    does: 'change a user',
+    present: { words: 'acl users' },
+  },
+  mcp: { about: 'Enables or disables a user, or changes its type or password.' },
   async run(context, input) {
     const password = await givenPassword(context, input)
     if ((password ?? input.type ?? input.status) === undefined)
@@ -89,6 +105,8 @@ const deleteUser = deletion('acl', 'delete-user', {
   destroys: (input) => input.username,
   effect: (input) => `This deletes user ${input.username} and its permissions.`,
   mqadmin: { name: 'deleteUser', flags: { ...brokerFlags, 'u,username': 'username' } },
+  api: { changes: true, record: 'ChangedUser', present: { words: 'acl users' } },
+  mcp: { about: 'Deletes a user and its permissions.' },
   async run(context, input) {
     const { cluster } = context
     const fields = { username: input.username }
@@ -125,6 +143,8 @@ const users = verb('acl', 'users', {
     { name: 'listUser', flags: { ...brokerFlags, 'f,filter': 'filter' } },
     { name: 'getUser', flags: { ...brokerFlags, 'u,username': 'username' } },
   ],
+  api: { changes: false, rows: 'User' },
+  mcp: { about: 'The users of each broker, without their secrets.', paging: 'skip' },
   async run(context, input) {
     const { cluster } = context
     const { items, failure } = await listOfAll(

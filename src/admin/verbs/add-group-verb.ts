@@ -1,6 +1,6 @@
+import { optionalInteger, partsOf, text } from '../option.ts'
 import { catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { OPERATION_OPTIONS, planOutput, startOperation } from '../topology/operations/operation-start.ts'
-import { optionalInteger, partsOf, text } from '../option.ts'
 import { type Verb, verb } from '../verb.ts'
 
 export const addGroup: Verb = verb('cluster', 'add-group', {
@@ -15,6 +15,8 @@ export const addGroup: Verb = verb('cluster', 'add-group', {
     ...OPERATION_OPTIONS,
   },
   positional: ['name'],
+  api: { changes: true, record: 'OperationPlan', without: ['wait'] },
+  mcp: { about: 'Starts another broker group.' },
   async run(context, { machines = '', ...input }) {
     const brokers = await context.cluster.brokers()
     const registered = [...new Set(brokers.map(({ brokerName }) => brokerName))]

@@ -4,8 +4,9 @@ import { askAll, listOfAll } from '../cluster/ask-all.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { flag, integer } from '../option.ts'
 import { counted, timeCells } from '../output/rows.ts'
+import { impatient } from '../reports/impatient.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
-import { brokersOf, impatient } from './history-verbs.ts'
+import { brokersOf } from './history-verbs.ts'
 import { choice } from './topic-verbs.ts'
 
 const needs = 'Only TernMQ brokers have alerts.'
@@ -19,6 +20,7 @@ const alerts = verb('broker', 'alerts', {
     past: flag('also those that have ended in the last 7 days'),
     ...choice,
   },
+  api: { changes: false, rows: 'Alert' },
   async run(given, { max, past, ...chosen }) {
     const context = impatient(given)
     const { failure, items } = await listOfAll(context, await brokersOf(context, chosen), async (server) => {

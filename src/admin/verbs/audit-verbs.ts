@@ -1,9 +1,9 @@
 import { LossAudit, type NumberRange, type SequenceReport } from '../../client/index.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { mustExist } from '../groups/group-progress.ts'
-import { required, text } from '../option.ts'
 import { holdsAmong, isReached, LEFT_OUT, warnOfHolds } from '../groups/held-queues.ts'
 import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
+import { required, text } from '../option.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
 /** Messages per request. */

@@ -1,10 +1,10 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Consumer, Producer, ReceivedMessage } from '../../client/index.ts'
+import { flag, flagOf, type InputOf, integer, text } from '../option.ts'
 import { CapacityRun } from '../reports/capacity/capacity.ts'
 import { capacityOptions, questionOf } from '../reports/capacity/capacity-options.ts'
 import { capacityReport } from '../reports/capacity/capacity-report.ts'
 import { Latencies } from '../reports/capacity/latencies.ts'
-import { flag, flagOf, type InputOf, integer, text } from '../option.ts'
 import { type Output, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { deleteGroup } from './group-verbs.ts'
 

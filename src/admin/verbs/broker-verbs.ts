@@ -29,6 +29,7 @@ const list = verb('broker', 'list', {
     name: 'clusterList',
     flags: { 'c,clusterName': 'cluster', 'm,moreStats': 'more', 'i,interval': '' },
   },
+  api: { changes: false, rows: 'Broker' },
   async run({ cluster }, input) {
     const rows: Row[] = []
     const errors: unknown[] = []
@@ -56,6 +57,7 @@ const status = verb('broker', 'status', {
   about: 'show the runtime information of brokers',
   options: choice,
   mqadmin: { name: 'brokerStatus', flags: brokerFlags },
+  api: { changes: false, rows: 'BrokerFigure' },
   async run(context, input) {
     const { cluster } = context
     const { items, failure } = await listOfAll(
@@ -75,6 +77,8 @@ const config = verb('broker', 'config', {
   empty: ({ name }) => `No broker has the setting ${name}.`,
   options: { ...choice, name: text('name', 'only this setting') },
   mqadmin: { name: 'getBrokerConfig', flags: brokerFlags },
+  api: { changes: false, rows: 'BrokerSetting' },
+  mcp: { about: 'The settings of brokers. Give name for one setting.', paging: 'skip' },
   async run(context, input) {
     const { cluster } = context
     const { items, failure } = await listOfAll(
@@ -108,6 +112,8 @@ const set = verb('broker', 'set', {
     name: 'updateBrokerConfig',
     flags: { ...brokerFlags, 'k,key': 'name', 'v,value': 'value', 'a,updateAllBroker': '' },
   },
+  api: { changes: true, record: 'ChangedSetting', present: { words: 'broker config' } },
+  mcp: { about: 'Changes a setting of running brokers. It stays after a restart.' },
   async run(context, input) {
     const { cluster } = context
     const body = Buffer.from(javaPropertiesText([[input.name, input.value]]))

@@ -1,4 +1,5 @@
 import { Failover } from '../cluster/failover.ts'
+import { SilentBrokers } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { filterOf, filterOptions, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { exportedRow, listedRows, messageTable, shortRow } from '../messages/message-text.ts'
@@ -7,7 +8,6 @@ import { type ScanOrder, TopicScan } from '../messages/topic-scan.ts'
 import { flag, type InputOf, integer, oneOf, optionalInteger, required, text } from '../option.ts'
 import { CsvWriter } from '../output/csv.ts'
 import { counted } from '../output/rows.ts'
-import { SilentBrokers } from '../groups/queue-reader.ts'
 import { done, JsonOnly, type Row, type Verb, Verbatim, type VerbContext, verb } from '../verb.ts'
 
 /** A page ends after so many messages, or after this time, also if few of them match. */
@@ -98,6 +98,12 @@ const browse = verb('message', 'browse', {
     cursor: text('cursor', 'continue after the page that has this cursor'),
   },
   positional: ['topic'],
+  api: { changes: false, rows: 'BrowsedMessage', record: 'Page' },
+  mcp: {
+    about:
+      'Reads the messages of a topic, newest first, without changing any group. Filters by time, tag, SQL92 or text. A page can be short or empty although more messages match: continue while there is a cursor.',
+    paging: 'cursor',
+  },
   async run(context, input) {
     const { clock, warn } = context
     const isWanted = filterOf(context.dialects, input)
@@ -141,6 +147,7 @@ const exportAll = verb('message', 'export', {
     ),
   },
   positional: ['topic'],
+  api: { changes: false, rows: 'Message', record: 'MessageCount', without: ['format'] },
   async run(context, input) {
     const isWanted = filterOf(context.dialects, input)
     const failover = new Failover(context)

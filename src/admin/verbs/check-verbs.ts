@@ -17,12 +17,16 @@ import { DISK_PERCENT, diskPercentOf, runtimeInfo } from '../cluster/runtime-inf
 import { mustExist } from '../groups/group-progress.ts'
 import { integer, required } from '../option.ts'
 import { counted } from '../output/rows.ts'
-import { raftFindings } from '../topology/replication/raft-findings.ts'
-import { missingCopies, type ReplicationGroup, replicationGroups } from '../topology/replication/replication-groups.ts'
 import { type GroupSummary, groupSummaries } from '../reports/group-summaries.ts'
 import type { Problem } from '../reports/problem.ts'
 import { Survey } from '../reports/survey.ts'
 import { catalogueProblems } from '../reports/topologies.ts'
+import { raftFindings } from '../topology/replication/raft-findings.ts'
+import {
+  missingCopies,
+  type ReplicationGroup,
+  replicationGroups,
+} from '../topology/replication/replication-groups.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 

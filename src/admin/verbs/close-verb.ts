@@ -14,6 +14,8 @@ const close = verb('client', 'close', {
   },
   positional: ['address'],
   needs: 'Only TernMQ 0.12.0 and later can close a connection.',
+  api: { changes: true, record: 'ClosedConnection' },
+  mcp: { about: 'Closes the connection of one client. Most clients reconnect.' },
   async run(context, { address, preview }) {
     if (preview) return done(await effectOf(context, address))
     const { cluster } = context

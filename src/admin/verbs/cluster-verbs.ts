@@ -33,6 +33,7 @@ const list = verb('cluster', 'list', {
   about: 'list all clusters with their brokers',
   empty: 'No broker is registered.',
   options: {},
+  api: { changes: false, rows: 'Cluster' },
   async run({ cluster }) {
     const brokers = await cluster.brokers()
     const names = [...new Set(brokers.map((broker) => broker.cluster))]

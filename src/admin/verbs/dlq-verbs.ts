@@ -10,9 +10,6 @@ import { mustExist } from '../groups/group-progress.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { windowOf } from '../messages/message-filter.ts'
 import { lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
-import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
-import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
-import { counted } from '../output/rows.ts'
 import {
   checkMasters,
   checkRetryTarget,
@@ -28,6 +25,9 @@ import {
   redriveTargets,
   targetTopicOf,
 } from '../messages/resend/redriven-copies.ts'
+import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
+import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
+import { counted } from '../output/rows.ts'
 import { type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000_000 }
@@ -61,6 +61,12 @@ const list = verb('dlq', 'list', {
     newestFirst: flag('begin with the newest dead letters'),
   },
   positional: ['group'],
+  api: { changes: false, rows: 'DeadLetter' },
+  mcp: {
+    about:
+      'The dead letters of a group: messages that it failed to handle, with their first topic, cause and reason, and whether they were redriven.',
+    paging: 'skip',
+  },
   async run(context, input) {
     const rows: Row[] = []
     const rowOf = listedRows(context)
@@ -113,6 +119,12 @@ const send = verb('dlq', 'redrive', {
     dryRun: flag('only list them, and count those that would be sent'),
   },
   positional: ['group'],
+  api: { changes: true, rows: 'DeadLetter', record: 'Redrive' },
+  mcp: {
+    about:
+      'Delivers dead letters of a group again. Fix the cause of their failure first. Those that were sent before are skipped, so an interrupted call can be repeated.',
+    onlyAdds: true,
+  },
   async run(context, input) {
     const choice = choiceOf(context, input)
     const partitioning = new Partitioning(context.dialects, input.partitioner)

@@ -9,7 +9,6 @@ import { adviceForSilent, checkAddress, IF_SLOW, reportNoBroker } from '../docto
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkCatalogue } from '../doctor/catalogue-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
-import { checkKafkaTransactions } from '../../modules/kafka/admin/kafka-checks.ts'
 import {
   checkMasters,
   checkNames,
@@ -18,14 +17,11 @@ import {
   reportSameName,
 } from '../doctor/name-checks.ts'
 import { checkPortCoverage, checkPorts, type InformedBroker, isSteady } from '../doctor/port-checks.ts'
-import { checkQueues } from '../../modules/amqp/admin/queue-checks.ts'
 import { checkRefusedTopics } from '../doctor/refused-topics.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRetention } from '../doctor/retention-checks.ts'
 import { checkRoundTrips } from '../doctor/round-trip.ts'
-import { checkSessions } from '../../modules/mqtt/admin/session-checks.ts'
-import { checkStaticTopics } from '../../modules/rocketmq/admin/static-checks.ts'
 import { checkTiers } from '../doctor/tier-checks.ts'
 import { checkUsers } from '../doctor/user-checks.ts'
 import { flag, text } from '../option.ts'
@@ -44,6 +40,13 @@ const doctor = verb('', 'doctor', {
     from: text('file', "check RocketMQ's broker.conf and its store instead: what would TernMQ do with them?"),
   },
   worksOffline: ({ from }) => from !== undefined,
+  api: { changes: false, rows: 'Check', without: ['from'], fixed: { readOnly: 'true' } },
+  mcp: {
+    about:
+      'Checks NameServers, brokers, addresses, clocks, disks, replication and backlogs. Failed checks come first, each with what to do. Use it when clients cannot connect or send. It sends no test message.',
+    paging: 'skip',
+    rank: ({ isOk }) => (isOk ? 0 : 1),
+  },
   async run(context, { expect, from, readOnly }) {
     const rows: Row[] = []
     const report: Report = (what, finding, todo = '', result = undefined) => {
@@ -108,7 +111,7 @@ async function checkCluster(
     await checkReplication(cluster, { all, clock }, report)
     await checkNames(cluster, known, report)
     if (!isReadOnly) await checkRoundTrips(context, masters, report)
-    await checkStaticTopics(context, masters, report)
+    for (const tools of await context.modules()) await tools.checkCluster?.(context, masters, report)
     await checkGroups(context, masters, report)
     await checkUsers(context, masters, report)
   } catch (error) {
@@ -159,11 +162,7 @@ async function checkListed(
       raft !== undefined && !isSteady(raft, (await reportOf(cluster, clock, broker)).status?.raft)
     await checkPorts(context, { ...broker, info, lacksLeader, isUnsteady }, name, report)
     await checkRefusedTopics(context, { ...broker, info }, report)
-    if (!isMaster(broker)) return true
-    await checkKafkaTransactions(cluster, broker, report)
-    await checkRetention(cluster, { ...broker, info }, report)
-    await checkQueues(cluster, broker, report)
-    await checkSessions(cluster, broker, report)
+    if (isMaster(broker)) await checkMaster(context, { ...broker, info }, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {
@@ -181,4 +180,13 @@ async function checkListed(
       )
     return false
   }
+}
+
+async function checkMaster(
+  { cluster, modules }: VerbContext,
+  broker: InformedBroker,
+  report: Report,
+): Promise<void> {
+  await checkRetention(cluster, broker, report)
+  for (const tools of await modules()) await tools.checkMaster?.(cluster, broker, report)
 }

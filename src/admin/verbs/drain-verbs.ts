@@ -1,6 +1,6 @@
 import { deletion } from '../deletion.ts'
-import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
 import { flag, optionalInteger, required } from '../option.ts'
+import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
 import { type Verb, verb } from '../verb.ts'
 
 const name = required('name', 'its brokerName')
@@ -18,6 +18,8 @@ const drainGroup = verb('cluster', 'drain-group', {
     ...OPERATION_OPTIONS,
   },
   positional: ['name'],
+  api: { changes: true, record: 'OperationPlan', without: ['wait'] },
+  mcp: { about: 'Begins to move the sends of a broker group to the others.' },
   run: (context, input) => startOperation(context, 'drain-group', input),
 })
 

@@ -27,6 +27,12 @@ export const explainVerb: Verb = verb('message', 'explain', {
     group: text('group', 'only this group'),
   },
   positional: ['topic'],
+  api: { changes: false, rows: 'MessageFate' },
+  mcp: {
+    about:
+      'Shows for each group whether it has consumed a message, and if not, why. Take broker, queue and offset from message_find or message_browse.',
+    paging: 'skip',
+  },
   async run({ cluster, clock, signal, warn }, input) {
     const found = await byPosition({ cluster, warn }, input)
     if (input.group !== undefined) await mustExist(cluster, input.group, {}).catch(unlessForbidden)

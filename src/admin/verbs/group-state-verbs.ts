@@ -16,10 +16,10 @@ import {
   queueOwners,
   runningInfo,
 } from '../groups/group-progress.ts'
+import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../groups/held-queues.ts'
 import { flag, required, text } from '../option.ts'
 import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-rows.ts'
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'
-import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../groups/held-queues.ts'
 import { topicMustExist } from '../topics/missing-topic.ts'
 import { type Output, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -28,6 +28,7 @@ const list = verb('group', 'list', {
   about: 'list all consumer groups with their lag',
   empty: 'No groups exist. Create one with ternmq group create.',
   options: { ...choice, system: flag('add the system groups of the brokers') },
+  api: { changes: false, rows: 'GroupLag' },
   run: ({ cluster }, input) => overview(cluster, input, input.system ? () => false : isSystemGroup),
 })
 
@@ -53,6 +54,7 @@ const progress = verb('group', 'progress', {
       'c,cluster': 'cluster',
     },
   },
+  api: { changes: false, rows: 'GroupProgress' },
   async run({ cluster, clock, warn }, { group, ...input }) {
     if (input.topic !== undefined) await topicMustExist(cluster, input.topic, input)
     if (group === undefined) return overview(cluster, input, isSystemGroup)
@@ -78,6 +80,7 @@ const clients = verb('group', 'clients', {
   options: { group: required('group', 'name of the group'), ...choice },
   positional: ['group'],
   mqadmin: { name: 'consumerConnection', flags: { 'g,consumerGroup': 'group', 'b,brokerAddr': 'broker' } },
+  api: { changes: false, rows: 'ConsumerConnection' },
   async run({ cluster }, input) {
     const ofBrokers = await consumersOf(cluster, input.group, input)
     const withClients = ofBrokers.filter(({ connections }) => connections.length > 0)
@@ -138,6 +141,7 @@ const status = verb('group', 'status', {
       'b,brokerAddr': 'broker',
     },
   },
+  api: { changes: false, rows: 'MemberQueue' },
   async run({ cluster, print, warn }, input) {
     const addresses = await clientAddresses(cluster, input.group, input)
     const ids = input.client === undefined ? [...addresses.keys()] : [input.client]
@@ -203,6 +207,7 @@ const producers = verb('group', 'producers', {
     { name: 'producer', flags: { 'b,broker': 'broker' } },
     { name: 'producerConnection', flags: { 'g,producerGroup': 'group', 't,topic': '' } },
   ],
+  api: { changes: false, rows: 'ProducerConnection' },
   async run({ cluster }, input) {
     const rows: ClientRow[] = []
     for (const { address, brokerName: broker } of await cluster.readable(input)) {

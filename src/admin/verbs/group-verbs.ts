@@ -71,6 +71,8 @@ const create = verb('group', 'create', {
       attributes: 'attributes',
     },
   },
+  api: { changes: true, record: 'ChangedGroup', present: { words: 'group config' } },
+  mcp: { about: 'Creates a consumer group, or changes its settings. Settings that you leave out stay.' },
   async run(context, input) {
     const cluster = new ScopedCluster(context, input)
     const masters = await cluster.masters(input)
@@ -159,6 +161,8 @@ const remove = deletion('group', 'delete', {
     name: 'deleteSubGroup',
     flags: { 'g,groupName': 'group', ...brokerFlags, 'r,removeOffset': 'offsets' },
   },
+  api: { changes: true, record: 'ChangedGroup', present: { words: 'group summary' } },
+  mcp: { about: 'Deletes a consumer group with its retries and dead letters. This cannot be undone.' },
   async run(context, input) {
     const { cluster, warn } = context
     const { group, offsets } = input
@@ -189,6 +193,11 @@ const config = verb('group', 'config', {
   options: { group: required('group', 'name of the group'), ...choice },
   positional: ['group'],
   mqadmin: { name: 'getConsumerConfig', flags: { 'g,groupName': 'group' } },
+  api: { changes: false, rows: 'GroupConfig' },
+  mcp: {
+    about: 'The settings of one group on each broker, such as whether it may consume, and its retries.',
+    paging: 'skip',
+  },
   async run(context, input) {
     const { cluster } = context
     const { items: rows, failure } = await listOfAll(
@@ -270,6 +279,13 @@ const readable = verb('group', 'readable', {
     ...choice,
   },
   positional: ['group', 'topic'],
+  api: {
+    changes: true,
+    record: 'GroupReadable',
+    changesWith: 'readable',
+    does: 'change whether a group may read a topic',
+  },
+  mcp: { about: 'Allows or forbids a group to read a topic.' },
   async run(context, input) {
     const cluster = new ScopedCluster(context, input)
     const { group, topic, readable } = input

@@ -7,12 +7,11 @@ import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { windowOf } from '../messages/message-filter.ts'
 import { integer, moment, optionalOneOf, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
+import type { HistoryContext } from '../reports/impatient.ts'
+import { impatient } from '../reports/impatient.ts'
 import { leaderChangesAt, mergedChanges } from '../topology/replication/leader-changes.ts'
-import { Survey } from '../reports/survey.ts'
-import { JsonOnly, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
-
-type HistoryContext = Pick<VerbContext, 'clock' | 'cluster' | 'signal' | 'warn'>
 
 const needs = 'Only TernMQ brokers have this. RocketMQ brokers write such events to their own log files.'
 
@@ -32,6 +31,11 @@ const audit = verb('broker', 'audit', {
     to: moment('only entries until this time'),
     max: integer(200, { min: 1, max: 100_000 }, 'maximum number of entries'),
     ...choice,
+  },
+  api: { changes: false, rows: 'AuditEntry' },
+  mcp: {
+    about: 'The audit log, newest first: who changed something or read message bodies, and from where.',
+    paging: 'skip',
   },
   async run(given, { broker, cluster, from, grep, kind, max, request, to, user }) {
     const context = impatient(given)
@@ -72,6 +76,7 @@ const leaders = verb('broker', 'leaders', {
   empty: 'No master or leader has changed.',
   needs,
   options: choice,
+  api: { changes: false, rows: 'LeaderChange' },
   async run(given, input) {
     const context = impatient(given)
     const brokers = await brokersOf(context, input)
@@ -93,12 +98,6 @@ const leaders = verb('broker', 'leaders', {
 })
 
 export const historyVerbs: readonly Verb[] = [audit, leaders]
-
-/** These lists are read when something is wrong, so a silent broker must not hold them up. */
-export function impatient(context: VerbContext): HistoryContext {
-  const { clock, signal, warn } = context
-  return { clock, signal, warn, cluster: new Survey(context) }
-}
 
 /** The chosen brokers with their replicas, also those that are not registered now: each has its own history. */
 export async function brokersOf({ cluster }: HistoryContext, chosen: BrokerChoice): Promise<Server[]> {

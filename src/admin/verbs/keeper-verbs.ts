@@ -1,10 +1,10 @@
 import { SET_KEEPER } from '../../protocol/catalogue/adoption.ts'
-import { censusOf, requireJoined } from '../topology/adoption/census.ts'
-import { planRecovery } from '../topology/adoption/recovery-plan.ts'
-import { type CatalogueReader, catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { flag, required, text } from '../option.ts'
+import { censusOf, requireJoined } from '../topology/adoption/census.ts'
+import { planRecovery } from '../topology/adoption/recovery-plan.ts'
+import { type CatalogueReader, catalogueStatus } from '../topology/catalogue/catalogue-reader.ts'
 import { done, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 

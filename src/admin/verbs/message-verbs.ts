@@ -4,16 +4,16 @@ import { decodeConsumeResult } from '../../protocol/body/consume-result.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { mustExist } from '../groups/group-progress.ts'
+import { HELD_MESSAGE, warnOfHolds } from '../groups/held-queues.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { findMessages } from '../messages/key-search.ts'
 import { TIME_MAX, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { byId, byPosition, warnIfHeld } from '../messages/message-lookup.ts'
 import { listedRows, messageRecord, messageTable } from '../messages/message-text.ts'
+import { placeOf } from '../messages/resend/resend.ts'
 import { integer, oneOf, optional, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
-import { HELD_MESSAGE, warnOfHolds } from '../groups/held-queues.ts'
-import { placeOf } from '../messages/resend/resend.ts'
 import { type Row, record, table, type Verb, verb } from '../verb.ts'
 import { explainVerb } from './explain-verb.ts'
 import { sendVerb } from './send-verb.ts'
@@ -61,6 +61,13 @@ const get = verb('message', 'get', {
       },
     },
   ],
+  api: {
+    changes: false,
+    record: 'Message',
+    without: ['consumer', 'group'],
+    required: { id: 'unique id, or offset id' },
+  },
+  mcp: { about: 'One message with all its fields, by its id.', isMessage: true },
   async run(context, input) {
     const { cluster, warn } = context
     const { consumer, group } = input
@@ -109,6 +116,12 @@ const byKey = verb('message', 'find', {
       'l,lastKey': '',
     },
   },
+  api: { changes: false, rows: 'Message' },
+  mcp: {
+    about: 'Finds the messages of a topic that have a key, such as an order number.',
+    paging: 'skip',
+    keepsMax: true,
+  },
   async run(context, input) {
     const { cluster, clock, warn } = context
     const { fromMs = 0, toMs = TIME_MAX } = windowOf(input, clock.nowMs())
@@ -155,6 +168,8 @@ const at = verb('message', 'at', {
       'r,routeTopic': '',
     },
   },
+  api: { changes: false, record: 'Message' },
+  mcp: { about: 'One message with all its fields, by broker, queue and offset.', isMessage: true },
   async run(context, input) {
     const found = await byPosition(context, input)
     if (found.hold) warnOfHolds(context, [found.hold], HELD_MESSAGE)

@@ -19,6 +19,7 @@ const config = verb('namesrv', 'config', {
   empty: 'The NameServers have no settings.',
   options: {},
   mqadmin: { name: 'getNamesrvConfig', flags: {} },
+  api: { changes: false, rows: 'NamesrvSetting' },
   async run(context) {
     const { cluster } = context
     const servers = cluster.client.admin.namesrvAddresses.map((address) => ({

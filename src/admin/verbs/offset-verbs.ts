@@ -32,6 +32,7 @@ const show = verb('offset', 'show', {
   empty: ({ topic }) => `Topic ${topic} has no queues.`,
   options: groupAndTopic,
   positional: ['group', 'topic'],
+  api: { changes: false, rows: 'QueueOffset' },
   async run({ cluster }, { group, topic }) {
     return table(await offsetsOfGroup(cluster, group, topic))
   },
@@ -61,6 +62,11 @@ export const resetVerb: Verb = verb('offset', 'reset', {
       'f,force': '',
       'c,cplus': '',
     },
+  },
+  api: { changes: true, rows: 'MovedOffset' },
+  mcp: {
+    about:
+      'Moves a group in a topic: back to consume messages again, or forward to skip them. In each row, a positive number of messages is consumed again, a negative one skipped. offset_undo reverses it.',
   },
   async run({ cluster, clock }, input) {
     const { group, topic, to, queue, offset } = input
@@ -117,6 +123,11 @@ const skip = verb('offset', 'skip', {
     name: 'skipAccumulatedMessage',
     flags: { 'g,group': 'group', 't,topic': 'topic', 'f,force': '', 'c,cluster': '' },
   },
+  api: { changes: true, rows: 'MovedOffset' },
+  mcp: {
+    about:
+      'Moves a group to the end of a topic. It skips all messages that it has not read. offset_undo reverses it, except retries.',
+  },
   async run({ cluster }, input) {
     const { group, topic } = input
     const before = await offsetsOfGroup(cluster, group, topic)
@@ -141,6 +152,12 @@ const clone = verb('offset', 'clone', {
     name: 'cloneGroupOffset',
     flags: { 's,srcGroup': 'from', 'd,destGroup': 'to', 't,topic': 'topic', 'o,offline': '' },
   },
+  api: {
+    changes: true,
+    record: 'ClonedOffsets',
+    present: { words: 'offset show', renamed: { group: 'to' } },
+  },
+  mcp: { about: 'Replaces the offsets of a group in a topic by those of another group.' },
   async run({ cluster }, { from, to, topic }) {
     const brokers = await cluster.mastersOf(topic)
     if ((await offsetsOfGroup(cluster, from, topic)).every(({ committed }) => committed === undefined))
@@ -162,6 +179,11 @@ const changes = verb('offset', 'changes', {
     broker: text('broker', 'only this broker, by name or host:port'),
   },
   needs,
+  api: { changes: false, rows: 'OffsetChange' },
+  mcp: {
+    about: 'Recent changes of the offsets of groups, with the id and broker that offset_undo needs.',
+    paging: 'skip',
+  },
   async run(context, { group, topic, broker }) {
     const { cluster, clock } = context
     const { items, failure } = await listOfAll(
@@ -185,6 +207,13 @@ const undo = verb('offset', 'undo', {
   },
   positional: ['id'],
   needs,
+  api: {
+    changes: true,
+    rows: 'MovedOffset',
+    does: 'restore the offsets before that change',
+    present: { words: 'offset changes', by: 'id' },
+  },
+  mcp: { about: 'Restores the offsets before a change on one broker. offset_changes lists the changes.' },
   async run({ cluster }, { id, broker }) {
     const [only, ...others] = await cluster.masters({ broker })
     if (!only || others.length > 0)

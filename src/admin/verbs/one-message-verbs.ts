@@ -3,14 +3,14 @@ import { ClientError } from '../../client/client-error.ts'
 import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
+import { readersOf } from '../groups/queue-reader.ts'
 import { groupFactsOf } from '../messages/group-facts.ts'
 import { byPosition } from '../messages/message-lookup.ts'
+import { idOf, resend } from '../messages/resend/resend.ts'
 import type { FoundMessage } from '../messages/topic-scan.ts'
 import { flag, type InputOf, required, requiredInteger, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
-import { readersOf } from '../groups/queue-reader.ts'
-import { idOf, resend } from '../messages/resend/resend.ts'
 import { done, type Verb, type VerbContext, verb } from '../verb.ts'
 import { resetVerb } from './offset-verbs.ts'
 
@@ -31,6 +31,8 @@ const skip = verb('message', 'skip', {
     preview,
   },
   positional: ['group', 'topic'],
+  api: { changes: true, rows: 'MovedOffset' },
+  mcp: { about: 'Moves a group past the one message at which it is stuck. offset_undo reverses it.' },
   async run(context, input) {
     const found = await byPosition(context, input)
     await checkIsNext(context, input.group, found)
@@ -42,6 +44,11 @@ const again = verb('message', 'resend', {
   about: 'add a copy of a message to the end of its queue, for all groups',
   options: { ...place, preview },
   positional: ['topic'],
+  api: { changes: true, record: 'ResentMessage' },
+  mcp: {
+    about: 'Adds a copy of a message to its queue. All groups of the topic get it again.',
+    onlyAdds: true,
+  },
   async run(context, input) {
     const { address, broker, message } = await resendable(context, input)
     const { queue, topic } = input

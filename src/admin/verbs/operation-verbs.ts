@@ -1,11 +1,11 @@
 import { sizeText } from '../../base/written/amounts.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { flag, requiredInteger } from '../option.ts'
+import { timeCells } from '../output/rows.ts'
 import { CatalogueReader } from '../topology/catalogue/catalogue-reader.ts'
 import { OperationCalls } from '../topology/operations/operation-calls.ts'
 import { OPERATION_OPTIONS } from '../topology/operations/operation-start.ts'
 import { awaitOperation, operationIn } from '../topology/operations/operation-wait.ts'
-import { flag, requiredInteger } from '../option.ts'
-import { timeCells } from '../output/rows.ts'
 import { done, JsonOnly, table, type Verb, verb } from '../verb.ts'
 
 const id = requiredInteger({ min: 1, max: 2 ** 31 - 1 }, 'number of the operation')
@@ -14,6 +14,11 @@ const list = verb('cluster', 'operations', {
   about: 'list running and recent operations, with their progress and what they wait for',
   options: {},
   empty: 'There are no operations.',
+  api: { changes: false, rows: 'Operation' },
+  mcp: {
+    about: 'Drains and other changes of the cluster: progress, and what they wait for.',
+    paging: 'skip',
+  },
   async run({ clock, cluster }) {
     const reader = await CatalogueReader.find(cluster)
     if (!reader) return { ...table([]), empty: 'No running broker reports a catalogue to this user.' }
@@ -60,6 +65,8 @@ const cancel = verb('cluster', 'cancel', {
     force: flag('end it at once and undo nothing, if one of its groups is lost'),
   },
   positional: ['id'],
+  api: { changes: true, record: 'OperationPlan', without: ['wait'] },
+  mcp: { about: 'Cancels an operation of cluster_operations. Finished steps stay.' },
   async run(context, { force, id, wait }) {
     await new OperationCalls(context.cluster).ask(RequestCode.TERN_CANCEL_OPERATION, { id, force })
     if (wait || force) return awaitOperation(context, id, 'cancelled')

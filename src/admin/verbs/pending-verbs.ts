@@ -8,10 +8,10 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { askAll } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
-import { integer, text } from '../option.ts'
-import { timeCells } from '../output/rows.ts'
 import { CONSUMERS_WAIT, loadingText } from '../groups/held-queues.ts'
 import { kafkaTransactionsAt } from '../groups/kafka-transactions.ts'
+import { integer, text } from '../option.ts'
+import { timeCells } from '../output/rows.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 type Asking = Pick<VerbContext, 'cluster' | 'warn'>
@@ -30,6 +30,8 @@ const list = verb('delay', 'list', {
   empty: 'No pending delayed messages were found.',
   needs,
   options: { topic: text('topic', 'only messages for this topic'), max },
+  api: { changes: false, rows: 'Delay' },
+  mcp: { about: 'Delayed and timer messages that are not due yet, those due first.', paging: 'skip' },
   async run(context, { topic, max: maxNum }) {
     const request = { code: RequestCode.TERN_LIST_DELAYS, fields: { topic, maxNum }, what: 'timers' }
     const rows = (await entriesOf(context, request, decodePendingDelays))
@@ -50,6 +52,7 @@ const summary = verb('delay', 'summary', {
   empty: 'No delayed messages are pending.',
   needs,
   options: {},
+  api: { changes: false, rows: 'DelayCount' },
   async run(context) {
     const request = { code: RequestCode.TERN_COUNT_DELAYS, fields: {}, what: 'timers' }
     const rows = (await entriesOf(context, request, decodeDelayCounts))
@@ -68,6 +71,12 @@ const pending = verb('transaction', 'pending', {
   empty: 'No transactions are pending.',
   needs,
   options: { group: text('group', 'only this producer group, or Kafka transactional id'), max },
+  api: { changes: false, rows: 'PendingTransaction' },
+  mcp: {
+    about:
+      'Transactional messages whose producer has neither committed nor rolled back, and open Kafka transactions, which hold up the consumers of their queues.',
+    paging: 'skip',
+  },
   async run(outer, { group, max: maxNum }) {
     // a broker that is down fails both requests
     const warnings = new Set<string>()

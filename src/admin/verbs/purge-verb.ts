@@ -17,6 +17,8 @@ const purge = deletion('topic', 'purge', {
     const messages = await askAll(context, RequestCode.TERN_PREVIEW_PURGE, input.topic)
     return { text: `${effect(input)} Lost: up to ${counted(messages, 'message')}.`, record: { messages } }
   },
+  api: { changes: true, record: 'PurgedTopic' },
+  mcp: { about: 'Deletes all messages of a topic, and keeps the topic. This cannot be undone.' },
   async run(context, { topic }) {
     const messages = await askAll(context, RequestCode.TERN_PURGE_TOPIC, topic)
     return done(`Emptied topic ${topic}. Deleted: up to ${counted(messages, 'message')}.`, { messages })

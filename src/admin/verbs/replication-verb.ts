@@ -41,6 +41,11 @@ const replication = verb('broker', 'replication', {
     name: 'haStatus',
     flags: { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster', 'i,interval': '' },
   },
+  api: { changes: false, rows: 'Replica' },
+  mcp: {
+    about: 'How far each slave or member of a Raft group is behind its master or leader.',
+    paging: 'skip',
+  },
   async run({ cluster, clock }, input) {
     const groups = await replicationGroups(cluster, clock, await brokersOf(cluster, input))
     const all = groups.flatMap(({ members }) => members)

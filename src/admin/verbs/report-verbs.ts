@@ -1,8 +1,8 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
+import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../groups/held-queues.ts'
 import { flag, required, text } from '../option.ts'
 import { byTopicAndQueue, counted } from '../output/rows.ts'
-import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../groups/held-queues.ts'
 import { brokerRow, brokerSummaries } from '../reports/broker-summaries.ts'
 import { clientRows } from '../reports/client-list.ts'
 import { clusterProblems } from '../reports/cluster-problems.ts'
@@ -19,11 +19,17 @@ import { type Scope, Survey } from '../reports/survey.ts'
 import { STORAGE_SHOWN } from '../reports/topic-storage.ts'
 import { topicRows } from '../reports/topic-summaries.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, type VerbContext, verb } from '../verb.ts'
+import { byLag } from '../verb-terms.ts'
 import { choice } from './topic-verbs.ts'
 
 const brokerSummary = verb('broker', 'summary', {
   about: 'show role, rates, disk and memory of all brokers, also of slaves and members that are down',
   options: choice,
+  api: { changes: false, rows: 'BrokerSummary' },
+  mcp: {
+    about: 'All brokers with role, version, rates and disk usage, also those that are down.',
+    paging: 'skip',
+  },
   async run(context, input) {
     const survey = new Survey(context)
     const rows = (await brokerSummaries(survey, input)).map((broker) => brokerRow(survey, broker))
@@ -53,6 +59,13 @@ const topicSummary = verb('topic', 'summary', {
     topic: text('topic', 'only this topic'),
     system: flag('add system, retry and dead-letter topics'),
     ...choice,
+  },
+  api: { changes: false, rows: 'TopicSummary' },
+  mcp: {
+    about:
+      'Topics, largest lag first, with their queues, number of messages, rate, and the groups that read them.',
+    paging: 'skip',
+    rank: byLag,
   },
   async run(context, { system, ...scope }) {
     const rows = await topicRows(new Survey(context), scope, system)
@@ -88,6 +101,13 @@ const groupSummary = verb('group', 'summary', {
     system: flag('add the system groups of the brokers'),
     stuckSeconds,
     ...choice,
+  },
+  api: { changes: false, rows: 'GroupSummary' },
+  mcp: {
+    about:
+      'Consumer groups, largest lag first: unread messages (lag), age of the oldest one (lagSeconds), members, dead letters and state.',
+    paging: 'skip',
+    rank: byLag,
   },
   async run(context, input) {
     const all = await groupSummaries(new Survey(context), input, 'ages')
@@ -160,6 +180,13 @@ const groupQueues = verb('group', 'queues', {
   empty: ({ group }) => `Group ${group} has no offsets on these brokers.`,
   options: ofGroup,
   positional: ['group'],
+  api: { changes: false, rows: 'GroupQueue' },
+  mcp: {
+    about:
+      'The lag of one group in each queue, largest first, with the committed offset and the member that has the queue.',
+    paging: 'skip',
+    rank: byLag,
+  },
   async run(context, input) {
     const rows = queuesOf(await oneGroup(context, input)).map((each): Row => {
       const { broker, client, committed, lag, maxOffset, queue, topic } = each
@@ -197,6 +224,13 @@ const groupMembers = verb('group', 'members', {
   empty: ({ group }) => `No consumer of group ${group} is connected.`,
   options: ofGroup,
   positional: ['group'],
+  api: { changes: false, rows: 'GroupMember' },
+  mcp: {
+    about:
+      'The connected members of one group with their lag and filters. Shows which are slow, and whose subscriptions contradict each other.',
+    paging: 'skip',
+    rank: byLag,
+  },
   async run(context, input) {
     const summary = await oneGroup(context, input)
     const { contradictions = [], members = [] } = summary
@@ -254,6 +288,11 @@ const clientList = verb('client', 'list', {
   empty: ({ group }) =>
     group === undefined ? 'No clients are connected.' : `No client of group ${group} is connected.`,
   options: { group: text('group', 'only this producer group or consumer group'), ...choice },
+  api: { changes: false, rows: 'Client' },
+  mcp: {
+    about: 'Connected producers and consumers with their group, address, language and version.',
+    paging: 'skip',
+  },
   async run(context, input) {
     const columns = ['client', 'kind', 'group', 'address', 'language', 'version', 'protocol', 'lastHeartbeat']
     return {
@@ -267,8 +306,20 @@ const problems = verb('cluster', 'problems', {
   about: 'list what is wrong with brokers and groups now, the worst first, each with a command',
   empty: 'No problems were found.',
   options: { stuckSeconds, ...choice },
+  api: { changes: false, rows: 'Problem' },
+  mcp: {
+    about:
+      'Start here. Lists what is wrong now, worst first: stuck groups, slow members, dead letters, brokers that are down or behind, full disks. Each row has a finding, and the command that fixes or explains it. No rows: no known problem.',
+    paging: 'skip',
+    isFirst: true,
+  },
   async run(context, input) {
-    const found = await clusterProblems(new Survey(context), input, input.stuckSeconds * 1000)
+    const found = await clusterProblems(
+      new Survey(context),
+      input,
+      input.stuckSeconds * 1000,
+      await context.modules(),
+    )
     const note =
       found.leftOut > 0
         ? `Left out: ${counted(found.leftOut, 'smaller problem')} of the same kinds.`

@@ -1,9 +1,9 @@
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { clientCount, mustExist } from '../groups/group-progress.ts'
-import { flag, integer, optionalInteger, required, text } from '../option.ts'
-import { counted } from '../output/rows.ts'
 import { backlogsOf, rescue } from '../messages/resend/backlog-rescue.ts'
 import { checkTarget } from '../messages/resend/rescue-target.ts'
+import { flag, integer, optionalInteger, required, text } from '../option.ts'
+import { counted } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
 const RATE = { min: 1, max: 1_000_000 }
@@ -22,6 +22,11 @@ const move = verb('group', 'rescue', {
     dryRun: flag('only show the numbers of messages'),
   },
   positional: ['group', 'topic'],
+  api: { changes: true, rows: 'RescuedQueue' },
+  mcp: {
+    about:
+      'Moves the unread messages of a group to a topic with more queues, so that more members can work on them. The group must then subscribe to that topic too.',
+  },
   async run(context, input) {
     const { dialects, spelling } = context
     const { group, topic, queues, rate, force } = input

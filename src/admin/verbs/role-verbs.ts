@@ -34,6 +34,16 @@ const promote = verb('broker', 'promote', {
   },
   positional: ['slave'],
   needs: 'Only TernMQ brokers can change their role. For RocketMQ, set brokerRole and restart',
+  api: {
+    changes: true,
+    record: 'Promotion',
+    does: 'make this broker the master or leader of its group',
+    present: { words: 'broker replication' },
+  },
+  mcp: {
+    about:
+      'Makes a slave the master of its group, or a member of a Raft group its leader. With force, messages can be lost.',
+  },
   async run(context, { force, slave: chosen }) {
     const broker = await slaveOf(context.cluster, chosen)
     const status = await statusOf(context.cluster, broker)

@@ -1,8 +1,8 @@
 import { messageOf } from '../../base/errors.ts'
 import { MACHINE_RUNS } from '../../protocol/catalogue/machines.ts'
 import { deletion } from '../deletion.ts'
-import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
 import { flag, integer, optionalInteger, required } from '../option.ts'
+import { OPERATION_OPTIONS, startOperation } from '../topology/operations/operation-start.ts'
 import { pause, type Verb, verb } from '../verb.ts'
 import { addGroup } from './add-group-verb.ts'
 
@@ -25,6 +25,8 @@ const drainMachine = verb('cluster', 'drain-machine', {
   about: 'move all Raft members of a running or dead machine to other machines',
   options: { machine, ...moveOptions },
   positional: ['machine'],
+  api: { changes: true, record: 'OperationPlan', without: ['wait'] },
+  mcp: { about: 'Begins to move all Raft members off a running or dead machine.' },
   run: (context, input) => startOperation(context, 'drain-machine', input),
 })
 
@@ -32,6 +34,8 @@ const activateMachine = verb('cluster', 'activate-machine', {
   about: 'let a drained machine take brokers again',
   options: { machine, dryRun: OPERATION_OPTIONS.dryRun },
   positional: ['machine'],
+  api: { changes: true, record: 'OperationPlan' },
+  mcp: { about: 'Lets a drained machine take brokers again.' },
   run: (context, input) => startOperation(context, 'activate-machine', { ...input, wait: true }),
 })
 
@@ -43,6 +47,8 @@ const forgetMachine = deletion('cluster', 'forget-machine', {
   isLossless: true,
   effect: ({ machine }) => `This deletes the machine ${machine} from the catalogue. Its files stay.`,
   isMissing: ({ message }) => message.includes('the cluster has no machine'),
+  api: { changes: true, record: 'OperationPlan' },
+  mcp: { about: 'Deletes a drained and stopped machine from the catalogue.' },
   async run(context, input) {
     const untilMs = context.clock.monoMs() + STOP_NOTICED_MS
     for (;;) {
@@ -60,6 +66,8 @@ const forgetMachine = deletion('cluster', 'forget-machine', {
 const balance = verb('cluster', 'balance', {
   about: 'spread the leaders of the Raft groups evenly over the machines',
   options: { members: flag('first move members, so that all machines have about as many'), ...moveOptions },
+  api: { changes: true, record: 'OperationPlan', without: ['wait'] },
+  mcp: { about: 'Begins to spread Raft leaders, or also members, evenly over the machines.' },
   run: (context, input) => startOperation(context, 'balance', input),
 })
 

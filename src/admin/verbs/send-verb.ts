@@ -8,9 +8,9 @@ import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
 import type { Dialects } from '../dialects/dialects.ts'
 import { bytesOfHex } from '../dialects/message-content.ts'
 import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
+import { DELAY_LEVELS, propertyPairs } from '../formats/message-fields.ts'
 import { isDelayed } from '../messages/files/batch-sender.ts'
 import { Destination } from '../messages/files/destination.ts'
-import { DELAY_LEVELS, propertyPairs } from '../formats/message-fields.ts'
 import { formatOfPath, messageFormats } from '../messages/files/message-formats.ts'
 import { checkFile, sendFile } from '../messages/files/send-file.ts'
 import {
@@ -67,6 +67,15 @@ export const sendVerb: Verb = verb('message', 'send', {
       'm,msgTraceEnable': '',
     },
   },
+  api: {
+    changes: true,
+    record: 'SentMessage',
+    without: ['file', 'format', 'fromLine', 'rate', 'dryRun'],
+    required: { body: 'body of the message' },
+    does: 'send a message',
+    present: { words: 'topic summary' },
+  },
+  mcp: { about: 'Sends one message. All groups of the topic get it.', onlyAdds: true },
   async run(context, input) {
     const { body, file: path, format, fromLine, rate, dryRun } = input
     warnOfBlanks(context, input)

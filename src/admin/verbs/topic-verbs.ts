@@ -107,6 +107,11 @@ const create = verb('topic', 'create', {
       's,hasUnitSub': '',
     },
   },
+  api: { changes: true, record: 'ChangedTopic', present: { words: 'topic summary' } },
+  mcp: {
+    about:
+      'Creates a topic, or changes it. Settings that you leave out stay. A lower retention deletes messages.',
+  },
   async run(context, input) {
     const [{ dialects }, { topic }] = [context, input]
     if (input.spread && input.broker !== undefined)
@@ -208,6 +213,8 @@ const remove = deletion('topic', 'delete', {
   effect: deletionText,
   question: (context, input) => topicLosses(context, input, deletionText(input)),
   mqadmin: { name: 'deleteTopic', flags: { 't,topic': 'topic', 'c,clusterName': 'cluster' } },
+  api: { changes: true, record: 'ChangedTopic', present: { words: 'topic summary' } },
+  mcp: { about: 'Deletes a topic with all its messages. This cannot be undone.' },
   async run(context, { topic, cluster: name, broker }) {
     const { cluster } = context
     const masters = await cluster.masters({ cluster: name, broker })
@@ -256,6 +263,8 @@ const setPerm = verb('topic', 'perm', {
     name: 'updateTopicPerm',
     flags: { 't,topic': 'topic', 'p,perm': 'perm', 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' },
   },
+  api: { changes: true, rows: 'ChangedPerm', present: { words: 'topic summary' } },
+  mcp: { about: 'Allows or forbids all clients to read or write a topic.' },
   async run(context, input) {
     const { topic, perm } = input
     const cluster = new ScopedCluster(context, input)
@@ -289,6 +298,7 @@ const list = verb('topic', 'list', {
     sizes: flag('add the size and the retention of each topic'),
   },
   mqadmin: { name: 'topicList', flags: { 'c,clusterModel': 'groups' } },
+  api: { changes: false, rows: 'TopicName' },
   async run(context, { cluster: name, groups, sizes, system }) {
     const { cluster } = context
     const all = await topicNames(cluster, name)
@@ -321,6 +331,8 @@ const describe = verb('topic', 'describe', {
     unset: flag('add the usual settings that the topic does not have'),
   },
   positional: ['topic'],
+  api: { changes: false, rows: 'TopicSetting' },
+  mcp: { about: 'The settings of one topic, such as its retention and compaction.', paging: 'skip' },
   async run(context, { topic, unset }) {
     const { cluster, dialects } = context
     const offered = (unset && (await dialects.served())) || []
@@ -344,6 +356,7 @@ const route = verb('topic', 'route', {
   options: { topic: required('topic', 'name of the topic') },
   positional: ['topic'],
   mqadmin: { name: 'topicRoute', flags: { 't,topic': 'topic', 'l,list': '' } },
+  api: { changes: false, rows: 'TopicRoute' },
   async run({ cluster }, { topic }) {
     const data = await cluster.client.admin.route(topic)
     const brokers = new Map(data.brokerDatas.map((broker) => [broker.brokerName, broker]))
@@ -371,6 +384,11 @@ const status = verb('topic', 'status', {
   options: { topic: required('topic', 'name of the topic') },
   positional: ['topic'],
   mqadmin: { name: 'topicStatus', flags: { 't,topic': 'topic', 'c,cluster': '' } },
+  api: { changes: false, rows: 'TopicQueue' },
+  mcp: {
+    about: 'The first and last offset of each queue of one topic, and the time of its last message.',
+    paging: 'skip',
+  },
   async run(context, { topic }) {
     const { cluster, clock } = context
     const { items, failure } = await listOfAll(

@@ -1,8 +1,8 @@
-import { groupStates, type MemberState, machineStates, memberTitle } from '../topology/catalogue/topology.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { Survey } from '../reports/survey.ts'
 import { type ClusterTopology, topologiesOf } from '../reports/topologies.ts'
 import { keeperDown } from '../reports/topology-problems.ts'
+import { groupStates, type MemberState, machineStates, memberTitle } from '../topology/catalogue/topology.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -12,6 +12,8 @@ const groups = verb('cluster', 'groups', {
   about: 'list the broker groups of the catalogue with their leaders, also those that are down',
   options: { cluster: choice.cluster },
   empty,
+  api: { changes: false, rows: 'BrokerGroup' },
+  mcp: { about: 'Broker groups with health, leader and keeper, also missing ones.', paging: 'skip' },
   run: (context, input) =>
     listing(context, input, ['slots', 'members', 'applied'], (topology) =>
       groupStates(topology).map(({ applied, health, members, name, problem, slots, state, takesTopics }) => {
@@ -32,6 +34,8 @@ const machines = verb('cluster', 'machines', {
   about: 'list the machines of the catalogue with their brokers, also those that are down',
   options: { cluster: choice.cluster },
   empty,
+  api: { changes: false, rows: 'Machine' },
+  mcp: { about: 'Machines with health and brokers, also missing ones.', paging: 'skip' },
   run: (context, input) =>
     listing(context, input, ['brokers', 'zone'], (topology) =>
       machineStates(topology).map(({ health, members, name, state, zone }) => ({
@@ -55,6 +59,8 @@ const members = verb('cluster', 'members', {
   options: choice,
   empty: ({ broker }) =>
     broker ? `No catalogue has the group ${broker}. See: ternmq cluster groups` : empty,
+  api: { changes: false, rows: 'BrokerGroupMember' },
+  mcp: { about: 'Members of broker groups with machine and applied revision.', paging: 'skip' },
   run: (context, input) =>
     listing(context, input, ['address', 'applied'], (topology) =>
       groupStates(topology)

@@ -32,6 +32,11 @@ const show = verb('trace', 'show', {
       'c,maxNum': '',
     },
   },
+  api: { changes: false, rows: 'TraceEvent' },
+  mcp: {
+    about: 'What clients with message trace have reported about one message: its send and its deliveries.',
+    paging: 'skip',
+  },
   async run({ cluster, clock, warn }, { id, topic, from, to }) {
     const { fromMs = 0, toMs = TIME_MAX } = windowOf({ from, to }, clock.nowMs())
     const { found, failure } = await queryMessages(

@@ -9,12 +9,12 @@ import {
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { RESUMED, resumedOffsetOf } from '../../protocol/message/resumed-mark.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
+import { readersIfThere } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { byPlace } from '../messages/message-lookup.ts'
 import { listedRows } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, required, text } from '../option.ts'
-import { readersIfThere } from '../groups/queue-reader.ts'
 import { done, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const PARKED = SystemTopic.TRANS_CHECK_MAX_TIME
@@ -25,6 +25,11 @@ const parked = verb('transaction', 'parked', {
   options: {
     group: text('group', 'only this producer group'),
     max: integer(100, { min: 1, max: 1_000_000 }, 'maximum number of messages'),
+  },
+  api: { changes: false, rows: 'ParkedTransaction' },
+  mcp: {
+    about: 'Transactional messages that the broker has stopped checking, after too many checks.',
+    paging: 'skip',
   },
   async run(context, { group, max }) {
     const rows = new Map<string, Row>()
@@ -65,6 +70,8 @@ const resume = verb('transaction', 'resume', {
   about: 'let the broker check a parked transaction again',
   options: { id: required('offsetId', 'offset id of the message, from `transaction parked`') },
   positional: ['id'],
+  api: { changes: true, record: 'ResumedTransaction' },
+  mcp: { about: 'Lets the broker check a parked transaction again.', onlyAdds: true },
   async run({ cluster }, { id }) {
     const place = offsetIdOf(id)
     const masters = await cluster.masters()

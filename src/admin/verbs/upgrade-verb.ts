@@ -1,15 +1,21 @@
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Adoption } from '../../protocol/body/topic-retention.ts'
-import { type AdoptionPlan, adoptGroup, isNew, planAdoption, type Step } from '../topology/adoption/adoption-plan.ts'
-import { censusOf } from '../topology/adoption/census.ts'
-import { type LevelPlan, planLevel, raiseLevel } from '../topology/adoption/level-plan.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { flag, type InputOf, text } from '../option.ts'
 import { retentionText } from '../output/retention-text.ts'
 import { counted } from '../output/rows.ts'
+import {
+  type AdoptionPlan,
+  adoptGroup,
+  isNew,
+  planAdoption,
+  type Step,
+} from '../topology/adoption/adoption-plan.ts'
+import { censusOf } from '../topology/adoption/census.ts'
+import { type LevelPlan, planLevel, raiseLevel } from '../topology/adoption/level-plan.ts'
 import { planUpgrades, type UpgradePlan, upgradeGroup } from '../topology/replication/group-upgrade.ts'
 import { JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'

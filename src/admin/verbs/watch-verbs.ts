@@ -5,13 +5,13 @@ import { type Cluster, isSilence } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
+import { holdsAmong, isReached, LONG_HOLD_MS, warnOfHolds } from '../groups/held-queues.ts'
+import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { DecodedRows } from '../messages/decoded-rows.ts'
 import { filterOf, filterOptions } from '../messages/message-filter.ts'
 import { lineOf, messageRecord } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, moment, optionalInteger, required, text, timeMs } from '../option.ts'
-import { holdsAmong, isReached, LONG_HOLD_MS, warnOfHolds } from '../groups/held-queues.ts'
-import { type QueueReader, readersOf } from '../groups/queue-reader.ts'
 import { topicEndsAt } from '../topics/topic-ends.ts'
 import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { systemTopics } from './topic-verbs.ts'
@@ -34,6 +34,7 @@ const tail = verb('', 'tail', {
     max: optionalInteger(COUNT, 'stop after this many messages'),
   },
   positional: ['topic'],
+  api: { changes: false, rows: 'Message', record: 'MessageCount', isEndless: true },
   async run(context, input) {
     const { cluster, clock, signal } = context
     const isWanted = filterOf(context.dialects, input)

@@ -6,12 +6,8 @@ import type { Disk, Host } from '../../base/host.ts'
 import { StoreFile } from '../../base/store-file.ts'
 import type { FeatureFactory } from '../../broker/broker.ts'
 import { brokerFiles } from '../../broker/broker-files.ts'
-import {
-  BrokerFixture,
-  type StoreSettings,
-  TEST_START_MS,
-  testHost,
-} from '../../broker/test-kit/broker-fixture.ts'
+import { type StoreSettings, TEST_START_MS, testHost } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { replicationFiles } from '../../replication/replication-files.ts'
 import { storeFiles } from '../../store/store-files.ts'
 import { testSettings } from '../../store/test-kit/test-store.ts'
@@ -84,15 +80,15 @@ export class TestMachine {
   }
 
   /** A broker with the topic `t`. */
-  broker(store: Partial<StoreSettings> = {}): BrokerFixture {
+  broker(store: Partial<StoreSettings> = {}): ModuleFixture {
     const test = this.open('/store', store)
     test.topic('t', 2)
     return test
   }
 
-  open(rootDir: string, store: Partial<StoreSettings> = {}): BrokerFixture {
+  open(rootDir: string, store: Partial<StoreSettings> = {}): ModuleFixture {
     const place = { rootDir, commitLogDir: `${rootDir}/commitlog` }
-    return BrokerFixture.open({
+    return ModuleFixture.open({
       host: this.host,
       features: this.#features,
       store: { ...place, ...store },
@@ -131,7 +127,7 @@ export class TestMachine {
 }
 
 /** Sends messages to `t/0`, eight per file of the log. @returns their bodies */
-export async function sendSome(test: BrokerFixture, stem: string, count: number): Promise<string[]> {
+export async function sendSome(test: ModuleFixture, stem: string, count: number): Promise<string[]> {
   const bodies = Array.from({ length: count }, (_, index) => `${stem}-${index}`.padEnd(280, '.'))
   for (const body of bodies) test.put({ topic: 't', body })
   await test.clock.settle()

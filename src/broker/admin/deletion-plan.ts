@@ -1,8 +1,8 @@
 import { isRetryTopic, retryTopicOf } from '../../protocol/model/names.ts'
 import { possibleOwnersOf, type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
-import type { AbandonedParts } from './leftovers/abandoned-topics.ts'
 import { DeletionMarks } from '../tables/metadata/deletion-marks.ts'
 import type { RetryOwners } from '../topics/retries/retry-owners.ts'
+import type { AbandonedParts } from './leftovers/abandoned-topics.ts'
 
 export interface PlanParts extends AbandonedParts {
   readonly retryOwners: RetryOwners
@@ -60,19 +60,19 @@ export class DeletionPlan {
   }
 
   #addRetryTopic(name: string, owner: RetryOwner): void {
-    const { pops, retryOwners } = this.#broker
-    if (pops.retries.isNeededByOthers(name, owner)) this.kept.push(name)
+    const { inFlight, retryOwners } = this.#broker
+    if (inFlight.isNeededByOthers(name, owner)) this.kept.push(name)
     else if (retryOwners.candidatesOf(name).some(({ group }) => group !== owner.group)) this.shared.push(name)
     else this.topics.push(name)
   }
 }
 
 /** Whether an owner can have retries or popped messages. Others need no mark, which costs a sync. */
-export function mayHaveRetries({ offsets, pops, topics }: AbandonedParts, owner: RetryOwner): boolean {
+export function mayHaveRetries({ offsets, inFlight, topics }: AbandonedParts, owner: RetryOwner): boolean {
   const { group, topic } = owner
   if (retryTopicsOf(owner).some((name) => topics.get(name))) return true
   return (
     topic !== undefined &&
-    (pops.hasPopped(group, topic) || offsets.find(group, topic)?.popRanges !== undefined)
+    (inFlight.hasPopped(group, topic) || offsets.find(group, topic)?.popRanges !== undefined)
   )
 }

@@ -9,18 +9,18 @@ import {
 } from '../../protocol/model/names.ts'
 import { type RetryOwner, retryTopicsOf } from '../../protocol/model/retry-owner.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
-import type { GroupClaims } from '../topics/clients/group-claims.ts'
-import { AbandonedTopics } from './leftovers/abandoned-topics.ts'
+import { rememberLocal } from '../retention/deleted-local-topics.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
+import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerFeature } from '../tables/lifecycle/broker-feature.ts'
 import type { AnnouncedDeletions } from '../tables/metadata/announced-deletions.ts'
 import { isMarkName, markNameOf, popMarkNameOf } from '../tables/metadata/deletion-marks.ts'
 import type { DeletionListener, StoredTable } from '../tables/metadata/metadata.ts'
+import type { GroupClaims } from '../topics/clients/group-claims.ts'
 import type { Replication } from '../topics/replication/replication.ts'
-import { rememberLocal } from '../retention/deleted-local-topics.ts'
-import type { TopicPolicies } from '../retention/topic-policies.ts'
-import { shuttingDown } from '../shutting-down.ts'
 import type { QueueMappings } from '../topics/static/queue-mappings.ts'
 import { DeletionPlan, mayHaveRetries, type PlanParts } from './deletion-plan.ts'
+import { AbandonedTopics } from './leftovers/abandoned-topics.ts'
 
 /** Tools delete the route after the topic. A topic that stays is registered again after this time. */
 const ROUTE_AFTER_MS = 5000
@@ -37,7 +37,7 @@ interface Broker extends PlanParts {
   readonly settings: BrokerSettings
   readonly claims: GroupClaims
   readonly features: readonly BrokerFeature[]
-  readonly tables: readonly StoredTable[]
+  readonly metadata: { readonly tables: readonly StoredTable[] }
   readonly announcedDeletions: AnnouncedDeletions
   readonly policies: TopicPolicies
   readonly replication: Replication | undefined
@@ -62,7 +62,7 @@ export class Deletions implements BrokerFeature {
 
   /** A feature can be its own table. */
   get #listeners(): ReadonlySet<DeletionListener> {
-    return new Set([...this.#broker.tables, ...this.#broker.features])
+    return new Set([...this.#broker.metadata.tables, ...this.#broker.features])
   }
 
   /**
@@ -169,7 +169,7 @@ export class Deletions implements BrokerFeature {
     isOffsetsToo = true,
     dropsRetries = true,
   ): Promise<unknown> | undefined {
-    const { claims, groups, offsets, pops } = this.#broker
+    const { claims, groups, offsets, inFlight } = this.#broker
     for (const group of names) claims.refuseChange(group, 'delete')
     const plan = new DeletionPlan(this.#broker)
     for (const group of names) {
@@ -182,7 +182,7 @@ export class Deletions implements BrokerFeature {
     }
     // before the offsets go: only they show from which topics the group has popped
     const announced = plan.marked.length > 0 ? this.#announce(plan) : undefined
-    if (announced) for (const owner of plan.marked) pops.retries.drop(owner)
+    if (announced) for (const owner of plan.marked) inFlight.drop(owner)
     const finished = dropsRetries ? [] : names.flatMap((group) => this.abandoned.finishedBy(group))
     for (const listener of this.#listeners)
       for (const group of names) listener.groupDeleted?.(group, isOffsetsToo)
@@ -267,10 +267,10 @@ export class Deletions implements BrokerFeature {
   }
 
   #mark(owners: readonly RetryOwner[]): void {
-    const { offsets, pops } = this.#broker
+    const { offsets, inFlight } = this.#broker
     this.#writeMarks(owners.map(({ group, topic }) => markNameOf(group, topic)))
     for (const owner of owners)
-      if (offsets.find(owner.group, owner.topic ?? retryTopicOf(owner.group))) pops.retries.drop(owner)
+      if (offsets.find(owner.group, owner.topic ?? retryTopicOf(owner.group))) inFlight.drop(owner)
   }
 
   /** Replicas get a mark like the deletion of a topic. */
@@ -301,9 +301,9 @@ export class Deletions implements BrokerFeature {
 
   /** Ends the pops from a deleted topic, also in retry topics that stay for other owners. */
   #forgetPops(owner: RetryOwner): void {
-    const { offsets, pops } = this.#broker
+    const { offsets, inFlight } = this.#broker
     if (!mayHaveRetries(this.#broker, owner)) return
-    pops.retries.drop(owner)
+    inFlight.drop(owner)
     for (const name of retryTopicsOf(owner)) {
       const state = offsets.find(owner.group, name)
       if (state) offsets.delete(state)

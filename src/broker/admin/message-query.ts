@@ -10,9 +10,9 @@ import { isSystemTopic } from '../../protocol/model/names.ts'
 import { lastWhole } from '../../store/commit-log/whole-records.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { type QueryBudget, querySegments } from '../../store/segments/key-query.ts'
+import type { TopicRetention } from '../retention/topic-retention.ts'
 import { DeletionMarks } from '../tables/metadata/deletion-marks.ts'
 import type { Producers } from '../topics/producers/producers.ts'
-import type { TopicRetention } from '../retention/topic-retention.ts'
 import { isPrivateRecord } from '../topics/retries/copy-origins.ts'
 
 /**

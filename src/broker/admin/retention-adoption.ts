@@ -74,7 +74,8 @@ export class RetentionAdoption {
 
   /** Resolves when the level can rise. Else a crash could leave the level with the shorter one of two stored times. */
   async adoptAll(): Promise<void> {
-    const { host, keeper, topicRetention } = this.#broker
+    const { host, topicRetention } = this.#broker
+    const { keeper } = this.#broker.retention
     const topics = await this.#topics()
     if (topics.length === 0) return
     for (const topic of topics) {
@@ -99,7 +100,8 @@ export class RetentionAdoption {
   }
 
   async #deletedCount(topic: string, rule: RetentionRule, brokerMs: number): Promise<number> {
-    const { sizes, store, views } = this.#broker
+    const { store, views } = this.#broker
+    const { sizes } = this.#broker.retention
     const keptMs = keptMsOf(rule, brokerMs)
     const hasTime = rule.ownsExpiry && keptMs < store.time.nowMs()
     let count = 0

@@ -36,9 +36,9 @@ export function runtimeInfo(broker: Broker, holdersText?: string): Map<string, s
     ...disk(broker),
     ...holders(broker, holdersText),
     ...pools(),
-    ...delays(broker),
+    ...broker.features.flatMap((feature) => feature.runtimeInfo?.() ?? []),
     ...timers(broker),
-    ...certificates(broker.tlsWarning()),
+    ...certificates(broker.monitors.tlsWarning?.()),
     ...tier(broker),
   ])
 }
@@ -53,7 +53,7 @@ export function storeInfo(broker: Broker): Map<string, string> {
     ...repairs(broker.store, broker.host),
     ...tier(broker),
     ...wrongClock(broker.store.groupClock.aheadMs),
-    ...certificates(broker.tlsWarning()),
+    ...certificates(broker.monitors.tlsWarning?.()),
   ])
 }
 
@@ -62,7 +62,7 @@ type Pairs = readonly (readonly [string, string])[]
 function identity(broker: Broker): Pairs {
   // read the clock first: if it was set, this moves the start time as well
   const nowMs = broker.host.clock.nowMs()
-  const { startedMs } = broker
+  const { startedMs } = broker.lifecycle
   return [
     ['brokerVersionDesc', versionName(BROKER_VERSION)],
     ['brokerVersion', String(BROKER_VERSION)],
@@ -150,7 +150,7 @@ function log({ host, retryOwners, store }: Broker): Pairs {
   ]
 }
 
-function certificates(warning: string): Pairs {
+function certificates(warning = ''): Pairs {
   return warning === '' ? [] : [['tlsWarning', warning]]
 }
 
@@ -256,7 +256,7 @@ function tier({ store, tiering }: Broker): Pairs {
 }
 
 /** Not in RocketMQ. Only present while the disk fills. */
-function holders(broker: Broker, text = broker.holders.text): Pairs {
+function holders(broker: Broker, text = broker.retention.holders.text): Pairs {
   const { refusal: reason, store } = broker
   const isFilling = reason !== undefined || store.diskUsedRatio() >= store.settings.retention.maxUsedRatio
   return isFilling && text !== '' ? [['diskHolders', text]] : []
@@ -317,13 +317,6 @@ function timers({ counters, role, timers: schedule }: Broker): Pairs {
     ['timerEnqueueTps', (counters.rates('timersIn')[0] ?? 0).toFixed(1)],
     ['timerDequeueTps', (counters.rates('timersOut')[0] ?? 0).toFixed(1)],
   ]
-}
-
-/** For each delay level that was ever used, the offsets of the delivered and of all messages. */
-function delays({ delays: schedule }: Broker): Pairs {
-  return [...schedule.progress()]
-    .filter(([, { end }]) => end > 0)
-    .map(([level, { next, end }]) => [`scheduleMessageOffset_${level}`, `${next},${end}`] as const)
 }
 
 function ratesText(rates: readonly number[]): string {

@@ -4,8 +4,8 @@ import type { ChangeScope } from '../../protocol/model/change-scope.ts'
 import type { Layout } from '../../protocol/model/layout.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
-import type { PagedTable } from '../tables/metadata/metadata-page.ts'
 import type { TopicState } from '../retention/topic-retention.ts'
+import type { PagedTable } from '../tables/metadata/metadata-page.ts'
 
 /** A topic after a change. See `TopicPolicies.set` for its settings. */
 export interface NextTopic {

@@ -155,8 +155,10 @@ export class Publisher {
     const draft = journal.messages.of(buffer, end)
     let position: number
     // without moves, consumers could not drain a full disk
-    if (this.#depth > 0) position = store.appendDeadLetter(draft, journal)
-    else if (isAccepted || this.#isTogether || (place >= 0 && this.#checkedEntry === journal.entryNumber))
+    if (this.#depth > 0) {
+      store.requireSpaceToCopy(draft.bodyEnd - draft.bodyAt)
+      position = store.append(draft, journal, 0, 'consuming')
+    } else if (isAccepted || this.#isTogether || (place >= 0 && this.#checkedEntry === journal.entryNumber))
       position = store.appendAccepted(draft, journal)
     else {
       this.#checkMemory(queues)

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { checkTopic, QUEUES_TOPIC, SystemTopic } from '../../protocol/model/names.ts'
-import { RESTORED_FILE } from '../topics/replication/log-takeover.ts'
 import { messageWith, QueuesFixture, type TestReceiver } from '../test-kit/test-queues.ts'
+import { RESTORED_FILE } from '../topics/replication/log-takeover.ts'
 import { JOURNAL_QUEUE_ID, MESSAGES_QUEUE_ID } from './journal/queue-topic.ts'
 
 const NAMES = ['a', 'b', 'c', 'd']

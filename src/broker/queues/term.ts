@@ -71,7 +71,9 @@ export class Term {
     this.journal = journal
     this.#restater = new Restater({ ...parts, journal })
     this.dispatchers = new Dispatchers({
-      ...{ ...parts, journal, edits },
+      ...parts,
+      journal,
+      edits,
       deadLetter: (queue, message, death) => this.publisher.deadLetter(queue, message, death),
       isHeld: () => store.copyRule?.holdsReads === true || !isReadable(settings.brokerPermission),
       delete: (queue) => this.delete(queue),

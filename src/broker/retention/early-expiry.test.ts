@@ -17,7 +17,7 @@ async function withOrders(retentionMs: number, count = 10): Promise<TestReclaim>
 
 async function startAfter({ clock, test }: TestReclaim, ms: number): Promise<number> {
   await clock.advance(ms)
-  await clock.advanceUntilSettled(test.broker.startMover.moveNow(), 1000)
+  await clock.advanceUntilSettled(test.broker.retention.startMover.moveNow(), 1000)
   return test.broker.retained.starts.of({ topic: 'orders', queueId: 0 })
 }
 

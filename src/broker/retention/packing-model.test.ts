@@ -4,15 +4,16 @@ import { errnoOf } from '../../base/errors.ts'
 import type { DiskOp } from '../../base/host/simulated/disk-faults.ts'
 import { below } from '../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
+import { rocketmqModel } from '../../modules/rocketmq/model/rocketmq-model.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { encodeBatch } from '../../protocol/message/message-batch.ts'
 import { decodeMessages, hostBytes } from '../../protocol/message/message-codec.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Outcome } from '../../store/test-kit/test-crash.ts'
-import { IncomingMessage } from '../topics/message/incoming-message.ts'
 import { testSettings } from '../test-kit/broker-fixture.ts'
 import { deleteRecords, TestReclaim } from '../test-kit/test-reclaim.ts'
+import { IncomingMessage } from '../topics/message/incoming-message.ts'
 
 /** `PACKING_SEEDS=100 PACKING_STEPS=50 npm test -- packing-model` runs more. */
 const FIRST_SEED = Number(process.env.PACKING_FIRST_SEED ?? 51)
@@ -166,7 +167,8 @@ class Model {
   }
 
   #putBatch(offsets: readonly number[]): void {
-    const { batches, sender, topics } = this.#run.test.broker
+    const { sender, topics } = this.#run.test.broker
+    const { batches } = this.#run.test.broker.feature(rocketmqModel)
     const batch = new IncomingMessage()
     batch.topic = topics.require(TOPIC)
     batch.bornHost = hostBytes({ ip: '127.0.0.1', port: 40_000 })

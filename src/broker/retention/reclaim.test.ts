@@ -80,8 +80,9 @@ describe('reclaiming', () => {
     const { orders, run } = await withOrders(ONE_MINUTE)
     await run.send('plain', 4, 3000)
     await run.clock.advance(61_000)
-    const { features, waitingFrom } = run.store
-    run.store.waitingFrom = (end, isForced) =>
+    const { features, owner } = run.store
+    const waitingFrom = owner.waitingFrom ?? assert.fail()
+    run.store.owner.waitingFrom = (end, isForced) =>
       waitingFrom(end, isForced).finally(() => features.follow(FIRST_LEVEL))
     await cleanLog(run.test)
     assert.deepEqual(await run.test.bodies('orders'), orders)
@@ -182,9 +183,9 @@ describe('reclaiming', () => {
         ['plain', 4],
       ] as const)
         await run.send(topic, count, 100)
-      await run.test.broker.startMover.moveNow()
+      await run.test.broker.retention.startMover.moveNow()
       await run.clock.advance(1000)
-      const { liveBytes } = await run.test.broker.sizes.ofStore()
+      const { liveBytes } = await run.test.broker.retention.sizes.ofStore()
       const bytes = ['commitlog', 'consumequeue', 'index'].reduce(
         (sum, name) => sum + run.bytesIn(`/store/${name}`),
         0,

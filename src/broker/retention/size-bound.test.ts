@@ -3,9 +3,9 @@ import { describe, it } from 'node:test'
 import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
 import { TRACE_QUEUE, tracedIn } from '../../store/damage/record-traces.ts'
 import { FileSorter } from '../../store/retention/file-sorter.ts'
-import { SegmentOutput } from './compaction/segment-output.ts'
 import { testHost } from '../test-kit/broker-fixture.ts'
 import { cleanLog, deleteRecords, sortEarly, TestReclaim, withDeadEntries } from '../test-kit/test-reclaim.ts'
+import { SegmentOutput } from './compaction/segment-output.ts'
 
 const QUEUE_DIR = '/store/consumequeue/orders/0'
 
@@ -49,7 +49,7 @@ describe('the entries of records that have left the log', () => {
     for (const topic of ['orders', 'junk']) run.topic(topic)
     await run.send('orders', 900)
     await run.clock.advance(120_000)
-    const { sizes } = run.test.broker
+    const { sizes } = run.test.broker.retention
     const queue = run.store.queues.existing('orders', 0) ?? assert.fail()
     const expected = await run.clock.advanceUntilSettled(sizes.startKeeping(queue, 80_000), 1000)
     let resume = (): void => assert.fail()

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { TestPops } from '../../modules/rocketmq/test-kit/test-pops.ts'
+import { TestTransactions } from '../../modules/rocketmq/test-kit/test-transactions.ts'
 import { DEDUP_KEY } from '../../protocol/message/message-properties.ts'
 import { StateLog } from '../tables/metadata/state-log.ts'
-import { TestPops } from '../../modules/rocketmq/test-kit/test-pops.ts'
 import { TestProducers } from '../test-kit/test-producers.ts'
 import { deleteRecords, sortEarly, TestReclaim } from '../test-kit/test-reclaim.ts'
-import { TestTransactions } from '../../modules/rocketmq/test-kit/test-transactions.ts'
 
 function started(dedupWindowMs = 0): TestReclaim {
   const run = new TestReclaim({ dedupWindowMs })

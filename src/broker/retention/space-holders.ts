@@ -9,7 +9,8 @@ import {
   SystemTopic,
 } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { HolderSurvey } from '../../store/retention/retention.ts'
+import type { HolderSurvey } from '../../store/store-owner.ts'
+import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature, SpaceHolder } from '../tables/lifecycle/broker-feature.ts'
 import { localBytesOf, type StoreSize, type TopicSizes } from './topic-sizes.ts'
 
@@ -31,8 +32,7 @@ interface Parts {
   readonly store: MessageStore
   readonly sizes: TopicSizes
   readonly features: readonly BrokerFeature[]
-  /** Whether any client may list all names anyway. */
-  readonly isOpenToAll: () => boolean
+  readonly settings: BrokerSettings
 }
 
 /** Finds the largest holders of disk space, for alerts and refusals. Features report theirs in `BrokerFeature.holders`. */
@@ -48,7 +48,7 @@ export class SpaceHolders implements HolderSurvey {
 
   /** Sentences for any user with `Get` on the cluster. Empty before the first survey. */
   get text(): string {
-    return this.textFor(this.#parts.isOpenToAll)
+    return this.textFor(() => this.#isOpenToAll)
   }
 
   /** @param sees whether the reader may see the name of a holder that has an owner */
@@ -60,8 +60,14 @@ export class SpaceHolders implements HolderSurvey {
     return [this.#others, named.length > 0 && largest].filter(Boolean).join('. ')
   }
 
+  /** Whether no protocol has users or rules, so that any client may list all names anyway. */
+  get #isOpenToAll(): boolean {
+    const { features, settings } = this.#parts
+    return !settings.hasUsers && !features.some(({ restrictsAccess }) => restrictsAccess)
+  }
+
   get advice(): string {
-    if (this.#parts.isOpenToAll() || this.#largest.length === 0) return this.text
+    if (this.#isOpenToAll || this.#largest.length === 0) return this.text
     return [this.#others, 'For operators, ternmq doctor lists the largest holders in its row about space']
       .filter(Boolean)
       .join('. ')

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { CommittedRecords } from '../../modules/rocketmq/model/import/committed-records.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { imageOf } from '../../store/test-kit/test-crash.ts'
-import { CommittedRecords } from '../../modules/rocketmq/model/import/committed-records.ts'
 import { restart, TestRetention } from '../test-kit/test-retention.ts'
 import { hasAppendTimeAt } from './topic-policies.ts'
 

@@ -2,6 +2,7 @@ import { type Feature, LOCAL_TOPICS, TOPIC_RULES } from '../../base/release.ts'
 import { readInteger, readText } from '../../protocol/json/json-fields.ts'
 import { LOCAL_MARK } from '../../protocol/model/remote-storage.ts'
 import { RETENTION_MS } from '../../protocol/model/reserve-time.ts'
+import type { FeatureLevel } from '../../store/feature-level.ts'
 import type { LocalLimit } from '../../store/retention/keeper.ts'
 import { KeyedTable } from '../tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../tables/metadata/table-codec.ts'
@@ -161,14 +162,22 @@ export class TopicPolicies {
   switchTimeType: (topic: string) => TimeSwitches = () => new Map()
   /** Called after a setting of `ADOPTABLE` was set or removed. */
   onRetentionSet: (topic: string, name: string) => void = () => undefined
-  /** Called before settings are stored that need a feature. */
-  useFeature: (feature: Feature) => void = () => undefined
-  readonly #level: () => number
+  readonly #features: FeatureLevel | undefined
   readonly #adoptedForms = new WeakMap<TopicPolicy, TopicPolicy>()
 
   /** @param level returns the feature level */
-  constructor(level: () => number = () => 1) {
-    this.#level = level
+  /** @param features those of the store. Default: level 1 */
+  constructor(features?: FeatureLevel) {
+    this.#features = features
+  }
+
+  #level(): number {
+    return this.#features?.state.level ?? 1
+  }
+
+  /** The catalogue can bring settings from a group with a higher level, so a feature may not be allowed here. */
+  #use(feature: Feature): void {
+    if (this.#features?.allows(feature)) this.#features.use(feature)
   }
 
   get isUsed(): boolean {
@@ -221,8 +230,8 @@ export class TopicPolicies {
     // an adoption outlives its setting, as the start offsets do
     const adopted = [...new Set([...before.adopted, ...given.filter((name) => configs.has(name))])]
     let next = policyOf(configs, before.timeSwitches, adopted)
-    if (next.isLocal) this.useFeature(LOCAL_TOPICS)
-    if (isByRecordTime(configs)) this.useFeature(TOPIC_RULES)
+    if (next.isLocal) this.#use(LOCAL_TOPICS)
+    if (isByRecordTime(configs)) this.#use(TOPIC_RULES)
     if (next.hasAppendTime !== before.hasAppendTime)
       next = policyOf(configs, this.switchTimeType(topic), adopted)
     if (configs.size + next.timeSwitches.size + adopted.length === 0) this.delete(topic)

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../base/steps.ts'
+import { TopicAdmin } from '../../modules/rocketmq/model/admin/topic-admin.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { parseAttributeChanges } from '../../protocol/model/attributes.ts'
@@ -8,7 +9,6 @@ import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import { CQ_ENTRY_BYTES } from '../../store/consume-queue/queue-entry.ts'
 import { RetentionAdoption } from '../admin/retention-adoption.ts'
-import { TopicAdmin } from '../../modules/rocketmq/model/admin/topic-admin.ts'
 import { asOlderSettings } from '../test-kit/older-settings.ts'
 import { putMany, queueOf, restart, TestRetention } from '../test-kit/test-retention.ts'
 
@@ -40,7 +40,7 @@ async function settled<Value>({ clock }: TestRetention, promise: Promise<Value>)
 async function starts(kept: TestRetention): Promise<number[]> {
   const { broker } = kept
   await kept.clock.settle()
-  await settled(kept, broker.startMover.moveNow())
+  await settled(kept, broker.retention.startMover.moveNow())
   return (['log', 'topic'] as const).map((scope) => broker.views.of(queueOf(broker, 'T'), scope).start)
 }
 
@@ -143,12 +143,12 @@ describe('the retention of a topic', () => {
     for (let i = 0; i < 20; i++) kept.broker.store.append(draft, undefined, 0)
     await kept.clock.settle()
     const bytes = kept.broker.store.log.end / 20
-    assert.equal((await settled(kept, kept.broker.sizes.ofTopic('T'))).liveBytes, 20 * bytes)
+    assert.equal((await settled(kept, kept.broker.retention.sizes.ofTopic('T'))).liveBytes, 20 * bytes)
     await kept.test.close()
     const next = restart(kept, 'kill')
     update(next, '', { 'retention.ms': '-1', 'retention.bytes': String(14 * bytes + 1) })
     assert.deepEqual(await starts(next), [150, 150])
-    assert.deepEqual(await settled(next, next.broker.sizes.ofTopic('T')), {
+    assert.deepEqual(await settled(next, next.broker.retention.sizes.ofTopic('T')), {
       liveBytes: 15 * bytes,
       remoteBytes: 0,
       deadBytes: 5 * bytes,
@@ -157,7 +157,8 @@ describe('the retention of a topic', () => {
 
   it('counts records in segments once, and deletes only whole runs', async () => {
     const kept = new TestRetention({ ...USUAL, level: 5 })
-    const { sizes, store } = kept.broker
+    const { store } = kept.broker
+    const { sizes } = kept.broker.retention
     const queue = kept.topic('T', {})
     putMany(kept, queue, 10, 1)
     await kept.clock.advance(1000)
@@ -190,7 +191,7 @@ describe('the retention of a topic', () => {
     kept.broker.deletions.deleteTopic('V')
     await kept.test.close()
     const next = restart(kept, 'kill')
-    const { deadBytes, topics } = await settled(next, next.broker.sizes.ofStore())
+    const { deadBytes, topics } = await settled(next, next.broker.retention.sizes.ofStore())
     assert.deepEqual(
       [topics.get('T'), deadBytes],
       [{ liveBytes: 6 * bytes, remoteBytes: 0, deadBytes: 4 * bytes }, 14 * bytes],

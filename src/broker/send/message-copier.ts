@@ -22,7 +22,7 @@ export interface CopyChanges {
   readonly set?: ReadonlyMap<string, string>
   /** Whether properties that brokers and clients have added are left out if a record has no room for them. */
   readonly mayShrink?: boolean
-  /** See `MessageStore.appendForPop`. */
+  /** Whether the copy has the priority `consuming` on a full disk. */
   readonly isForPop?: boolean
   readonly reconsumeTimes?: number
   readonly preparedTransactionOffset?: number
@@ -98,7 +98,7 @@ export class MessageCopier {
     draft.keys.collect(changes.topic.keyHash, this.#scan)
     const mayNotWait = this.#scan.optionalText(PropertyName.WAIT)?.toLowerCase() === 'false'
     draft.waitsForDisk = changes.waitsForDisk ?? !mayNotWait
-    if (changes.isForPop) return this.#store.appendForPop(draft, waiter, token)
+    if (changes.isForPop) return this.#store.append(draft, waiter, token, 'consuming')
     return this.#store.append(draft, waiter, token)
   }
 

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import type { MessageDraft } from '../../store/append/message-draft.ts'
-import { IncomingMessage } from '../topics/message/incoming-message.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
+import { IncomingMessage } from '../topics/message/incoming-message.ts'
 
 /** Property texts, most of them with the same layout. */
 const texts = fc

@@ -1,7 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import { javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash.ts'
-import { hostBytes } from '../../protocol/message/message-codec.ts'
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { UniqueKeyMaker } from '../../protocol/message/message-id.ts'
 import { DEDUP_KEY, PRIORITY_PROPERTY, PropertyName } from '../../protocol/message/message-properties.ts'
@@ -16,7 +15,9 @@ import type { StagedRecords } from '../../store/append/staged-records.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
 import { type MessageType, messageTypeOf } from '../tables/counts/message-type.ts'
+import type { Topic } from '../tables/metadata/topic-table.ts'
 import type { Deduplication } from '../topics/dedup/deduplication.ts'
 import type { FirstMessage } from '../topics/dedup/first-message.ts'
 import { SPARE_IN_DEAD_LETTER, SPARE_IN_REDRIVE, SPARE_IN_RETRY } from '../topics/message/added-properties.ts'
@@ -30,8 +31,6 @@ import {
   propertiesRoomOf,
   StoredProperties,
 } from '../topics/message/stored-properties.ts'
-import type { Topic } from '../tables/metadata/topic-table.ts'
-import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { BrokerStats } from '../topics/stats/broker-stats.ts'
 import { checkBatched, refuseBatched } from './batched-requests.ts'
 import { mayBeOversized } from './oversized-copies.ts'
@@ -62,10 +61,10 @@ interface LightChecks {
 export class MessageSender {
   /** Properties of the next message. Set these first, then call `prepare` and `send`. */
   readonly properties: StoredProperties
-  /** Features that may store a message somewhere else first. The first diversion applies. */
-  diverters: readonly Divert[] = []
-  /** Set if deduplication is on. */
-  dedup: Deduplication | undefined
+  /** Undefined if deduplication is off. */
+  readonly dedup: Deduplication | undefined
+  /** The first diversion applies. */
+  #diverters: readonly Divert[] = []
   readonly #settings: BrokerSettings
   readonly #store: MessageStore
   readonly #policies: TopicPolicies
@@ -104,22 +103,30 @@ export class MessageSender {
     clock: Clock
     random: Random
     processId: number
+    dedup: Deduplication
+    storeHost: Buffer
   }) {
     const { settings, random } = parts
+    this.dedup = parts.dedup.isOn ? parts.dedup : undefined
     this.#settings = settings
     this.#store = parts.store
     this.#policies = parts.policies
     this.#stats = parts.stats
     this.#clock = parts.clock
     this.#random = random
-    const { host: ip, port } = settings.storeHost
-    this.#storeHost = hostBytes({ ip, port })
+    const { host: ip } = settings.storeHost
+    this.#storeHost = parts.storeHost
     this.#uniqueKeys = new UniqueKeyMaker({ ip, pid: parts.processId, salt: random.u32() | 0 })
     this.properties = new StoredProperties([
       [PropertyName.MSG_REGION, settings.regionId],
       [PropertyName.TRACE_ON, String(settings.traceOn)],
       [PropertyName.CLUSTER, settings.brokerClusterName],
     ])
+  }
+
+  /** Adds rules that may store a message somewhere else first. They precede those that were added earlier. */
+  addDiverters(...diverters: readonly Divert[]): void {
+    this.#diverters = [...diverters, ...this.#diverters]
   }
 
   /** Where the prepared message is stored first; undefined: in the queue that it was sent to. */
@@ -176,7 +183,7 @@ export class MessageSender {
       if (this.#first) return
     }
     const bytes = this.properties.end
-    for (const divert of this.diverters) {
+    for (const divert of this.#diverters) {
       this.#diversion ??= divert(message, this.properties)
     }
     if (bytes > DIVERTED_PROPERTIES_BYTES_MAX && this.#diversion?.countedFor && !isStoredAgain)

@@ -1,15 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { rocketmqModel } from '../../modules/rocketmq/model/rocketmq-model.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
-import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 import { putRecord, queueOf } from '../test-kit/test-retention.ts'
 
 describe('a body above maxMessageSize', () => {
   it('needs a topic that allows it, or a stored original', async () => {
-    const test = BrokerFixture.open({ settings: { maxMessageSize: 100 } })
+    const test = ModuleFixture.open({ settings: { maxMessageSize: 100 } })
     const { broker } = test
     for (const name of ['small', 'large']) test.topic(name)
-    for (const name of ['%RETRY%g', '%DLQ%g']) broker.retry.topicForSend(name)
+    for (const name of ['%RETRY%g', '%DLQ%g']) broker.feature(rocketmqModel).retry.topicForSend(name)
     broker.policies.set('large', new Map([['max.message.bytes', '200']]))
     const [stored, other] = ['s'.repeat(200), 'o'.repeat(200)]
     putRecord(broker, queueOf(broker, 'small'), { key: undefined, value: stored })

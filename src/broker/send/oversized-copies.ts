@@ -5,8 +5,8 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { SIZE_LIMIT_BYTES_MAX } from '../../protocol/model/body-limits.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { IncomingMessage } from '../topics/message/incoming-message.ts'
 import type { TopicPolicies } from '../retention/topic-policies.ts'
+import type { IncomingMessage } from '../topics/message/incoming-message.ts'
 
 /**
  * Whether a message that a client sends again may exceed `maxMessageSize`. Its topic must allow the size, or the log

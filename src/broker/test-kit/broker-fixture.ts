@@ -16,14 +16,13 @@ import type { StoreSettings } from '../../store/store-settings.ts'
 import { TEST_START_MS, testHost, testSettings } from '../../store/test-kit/test-store.ts'
 import { Broker, type FeatureFactory } from '../broker.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { PopSettings } from '../pop-settings.ts'
+import type { Role } from '../role.ts'
+import type { Topic } from '../tables/metadata/topic-table.ts'
+import type { ColdSettings } from '../tables/quotas/cold-reads.ts'
 import type { ClientChannel } from '../topics/clients/client-channel.ts'
 import type { Client } from '../topics/clients/consumer-group.ts'
 import { IncomingMessage } from '../topics/message/incoming-message.ts'
-import type { Topic } from '../tables/metadata/topic-table.ts'
-import type { PopSettings } from '../pop-settings.ts'
-import { PLAIN_PULL } from '../../modules/rocketmq/model/pull/message-puller.ts'
-import type { ColdSettings } from '../tables/quotas/cold-reads.ts'
-import type { Role } from '../role.ts'
 
 // so that tests of gateways do not import the store
 export { type StoreSettings, TEST_START_MS, testHost, testSettings }
@@ -123,7 +122,7 @@ interface TestSend {
   readonly properties?: Readonly<Record<string, string>>
 }
 
-interface Options {
+export interface FixtureOptions {
   settings?: Partial<BrokerSettings & Role>
   store?: Partial<StoreSettings>
   host?: Host & { clock: VirtualClock }
@@ -133,7 +132,7 @@ interface Options {
   features?: readonly FeatureFactory[]
 }
 
-/** A broker for tests, with an in-memory disk and virtual time. */
+/** The core of a broker for tests, with an in-memory disk and virtual time. */
 export class BrokerFixture {
   readonly broker: Broker
   readonly host: Host & { clock: VirtualClock }
@@ -142,14 +141,14 @@ export class BrokerFixture {
   /** Returns the channel of each client that `consume` and `produce` connect from now on. */
   channelOf: (connectionId: number) => ClientChannel = () => silentChannel
 
-  private constructor({
+  protected constructor({
     features = [],
     heapBudget,
     host: given = testHost(),
     processClock,
     settings,
     store,
-  }: Options) {
+  }: FixtureOptions) {
     this.host = given
     const host = processClock ? { ...given, clock: processClock } : given
     const turn = new Turn(host.clock)
@@ -167,14 +166,14 @@ export class BrokerFixture {
     })
   }
 
-  static open(options: Options = {}): BrokerFixture {
+  static open(options: FixtureOptions = {}): BrokerFixture {
     const test = BrokerFixture.make(options)
     test.broker.open()
     return test
   }
 
   /** Like `open`, but the test opens the broker itself. */
-  static make(options: Options = {}): BrokerFixture {
+  static make(options: FixtureOptions = {}): BrokerFixture {
     return new BrokerFixture(options)
   }
 
@@ -226,28 +225,6 @@ export class BrokerFixture {
       stored: (position) => store.confirmUncopied(position),
       copiedEnd: () => 0,
     }
-  }
-
-  /**
-   * Pulls once, as many messages as the store returns.
-   * @returns the number of messages
-   */
-  pull(group: string, topic: string, queueId: number, queueOffset: number): number {
-    const { puller, store } = this.broker
-    const pull = puller.begin({
-      connectionId: 0,
-      group,
-      topic,
-      queueId,
-      queueOffset,
-      countMax: 32,
-      bytesMax: 1024 * 1024,
-      ...PLAIN_PULL,
-      hasSubscription: true,
-      subscription: SUBSCRIBE_ALL,
-      expressionType: 'TAG',
-    })
-    return puller.read(pull) === 'FOUND' ? store.reader.count : 0
   }
 
   /** Returns all messages of a queue as consumers receive them. */

@@ -1,3 +1,6 @@
+import { PLAIN_PULL, type PullRequest } from '../../modules/rocketmq/model/pull/message-puller.ts'
+import { rocketmqModel } from '../../modules/rocketmq/model/rocketmq-model.ts'
+import type { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import {
   PRODUCER_MARK_BYTES_MAX,
@@ -9,8 +12,6 @@ import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { BatchVerdict } from '../topics/producers/producer-state.ts'
-import { PLAIN_PULL, type PullRequest } from '../../modules/rocketmq/model/pull/message-puller.ts'
-import type { BrokerFixture } from './broker-fixture.ts'
 
 export const TEST_TOPIC = 'orders'
 
@@ -24,9 +25,9 @@ export type TestBatch = Partial<ProducerBatch> & {
 
 /** Kafka producers and a RocketMQ consumer of one topic of a test broker, without gateways. */
 export class TestProducers {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
 
-  constructor(test: BrokerFixture) {
+  constructor(test: ModuleFixture) {
     this.test = test
   }
 
@@ -91,7 +92,8 @@ export class TestProducers {
 
   /** Pulls all that a RocketMQ consumer gets from a queue now. */
   async pullAll(more: Partial<PullRequest> = {}): Promise<MessageExt[]> {
-    const { puller, store } = this.test.broker
+    const { store } = this.test.broker
+    const { puller } = this.test.broker.feature(rocketmqModel)
     const { reader } = store
     const pull = puller.begin(this.pullRequest(this.queue(more.queueId).localStart, more))
     const found: MessageExt[] = []

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import type { HeapBudget } from '../../base/heap-budget.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { Queue, QueueShape } from '../queues/model/queue.ts'
@@ -9,7 +10,7 @@ import { QueueMessage } from '../queues/model/queue-message.ts'
 import { PLAIN_RULES, type QueueRules } from '../queues/model/queue-rules.ts'
 import type { Delivery, Receiver, Subscription } from '../queues/model/receiver.ts'
 import type { QueueEngine } from '../queues/queue-engine.ts'
-import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost } from './broker-fixture.ts'
+import { type StoreSettings, TEST_START_MS, testHost } from './broker-fixture.ts'
 
 interface Memory {
   readonly memoryBytes?: number
@@ -60,7 +61,7 @@ export class QueuesFixture {
   /** By the name of the queue. */
   readonly rules = new Map<string, Partial<QueueRules>>()
   disk: FaultyDisk
-  test: BrokerFixture
+  test: ModuleFixture
   readonly #store: Partial<StoreSettings>
   readonly #host: Memory
   readonly #settings: Partial<BrokerSettings>
@@ -128,9 +129,9 @@ export class QueuesFixture {
     this.test = this.#open(clock)
   }
 
-  #open(clock: VirtualClock): BrokerFixture {
+  #open(clock: VirtualClock): ModuleFixture {
     const host = { ...testHost(this.disk, clock), ...this.#host, bootId: `boot ${this.#boots}` }
-    const test = BrokerFixture.make({
+    const test = ModuleFixture.make({
       host,
       heapBudget: this.#host.heapBudget,
       store: this.#store,

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { RetentionSettings } from '../../store/store-settings.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
-import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost, testSettings } from './broker-fixture.ts'
+import { type StoreSettings, TEST_START_MS, testHost, testSettings } from './broker-fixture.ts'
 
 interface Options {
   readonly fileBytes?: number
@@ -20,19 +21,19 @@ interface Options {
 }
 
 /** Deletes all records of a queue. */
-export function deleteRecords({ broker }: BrokerFixture, topic: string): void {
+export function deleteRecords({ broker }: ModuleFixture, topic: string): void {
   const end = broker.store.queues.existing(topic, 0)?.maxOffset ?? 0
   broker.retained.starts.raise(topic, new Map([[0, end]]))
 }
 
 /** Does what `ternmq broker clean-log` does. */
-export async function cleanLog({ broker, clock }: BrokerFixture): Promise<number> {
+export async function cleanLog({ broker, clock }: ModuleFixture): Promise<number> {
   await clock.settle()
   return clock.advanceUntilSettled(broker.store.deleteExpired(), 60_000)
 }
 
 /** Adds dead records, so that all that the log has now is sorted before it expires. */
-export async function sortEarly(test: BrokerFixture): Promise<void> {
+export async function sortEarly(test: ModuleFixture): Promise<void> {
   const { log } = test.broker.store
   const { end, files } = log
   test.topic('junk', 1)
@@ -60,7 +61,7 @@ export async function withDeadEntries(
 
 /** A broker with RocketMQ's retention settings and small log files. */
 export class TestReclaim {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly store: MessageStore
   readonly disk: FaultyDisk
   readonly clock: VirtualClock
@@ -78,7 +79,7 @@ export class TestReclaim {
     const note = (fields: object, text: string): void =>
       void this.problems.push(`${text} ${JSON.stringify(fields)}`)
     const retention = { ...testSettings().retention, ...options.retention }
-    this.test = BrokerFixture.open({
+    this.test = ModuleFixture.open({
       host: {
         ...testHost(this.disk, clock, { ...silentLog, warn: note, error: note }),
         ...(options.memoryBytes && { memoryBytes: options.memoryBytes }),

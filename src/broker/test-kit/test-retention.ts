@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { EXTRAS, ExtrasFlag, RecordExtras } from '../../protocol/message/record-extras.ts'
@@ -12,7 +13,7 @@ import type { RetentionSettings } from '../../store/store-settings.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
 import type { Broker, FeatureFactory } from '../broker.ts'
-import { BrokerFixture, TEST_START_MS, testHost, testSettings } from './broker-fixture.ts'
+import { TEST_START_MS, testHost, testSettings } from './broker-fixture.ts'
 
 export const FILE_BYTES = 8192
 
@@ -105,7 +106,7 @@ interface Options {
 
 /** A broker whose log files expire at once, but are only deleted on request or on a full disk. */
 export class TestRetention {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly broker: Broker
   readonly features: readonly FeatureFactory[]
   readonly disk: FaultyDisk
@@ -126,7 +127,7 @@ export class TestRetention {
       deleteWhen: [],
       ...options.retention,
     }
-    this.test = BrokerFixture.open({
+    this.test = ModuleFixture.open({
       host: { ...host, memoryBytes: options.memoryBytes ?? host.memoryBytes },
       settings: { isSlave: options.isSlave ?? false },
       features: this.features,

@@ -1,5 +1,4 @@
 import { MqError } from '../../base/errors.ts'
-import type { GroupBridge } from '../../modules/bridge/model/groups/group-bridge.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
 import { handlerOf } from '../../protocol/catalogue/calls.ts'
@@ -20,6 +19,8 @@ import { CLOSED_GROUPS } from '../../protocol/catalogue/drains.ts'
 import { GROUPS } from '../../protocol/catalogue/groups.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { isLiteParent } from '../../protocol/model/lite-attributes.ts'
+import { isOrdinaryTopic } from '../../protocol/model/names.ts'
+import type { DrainFeature } from './drain-feature.ts'
 import { GroupClosure } from './group-closure.ts'
 import { Remains, readersOf } from './remains.ts'
 import { listed } from './sentences.ts'
@@ -29,12 +30,12 @@ const APPLY_MS = 5000
 /** What a group does for its own drain, and for that of another one. */
 export class DrainService {
   readonly #broker: Broker
-  readonly #bridge: GroupBridge
+  readonly #features: readonly DrainFeature[]
   #closure: GroupClosure | undefined
 
-  constructor(broker: Broker, bridge: GroupBridge) {
+  constructor(broker: Broker) {
     this.#broker = broker
-    this.#bridge = bridge
+    this.#features = broker.features
     broker.catalogue.listen(() => this.#follow())
     this.#follow()
   }
@@ -51,7 +52,7 @@ export class DrainService {
       ...this.#on(GET_REMAINS, async (query) => ({ remains: await this.#remains(query) })),
       ...this.#on(VACATE_HOSTS, async () => {
         if (broker.catalogue.get(GROUPS, broker.catalogue.group)?.state === 'drained')
-          await broker.hostDirectory.vacate()
+          for (const feature of this.#features) if (feature.vacate) await feature.vacate()
         return {}
       }),
     }
@@ -83,12 +84,10 @@ export class DrainService {
   }
 
   async #obstacles(): Promise<Obstacles> {
-    const { bridge, definitions, hostDirectory, topics } = this.#broker
-    const ordered = topics
-      .all()
-      .filter((topic) => bridge.access.ordinary(topic.name) && this.#isOrdered(topic))
+    const { definitions, topics } = this.#broker
+    const ordered = topics.all().filter((topic) => isOrdinaryTopic(topic) && this.#isOrdered(topic))
     return {
-      hosts: hostDirectory.blocking(),
+      hosts: this.#features.flatMap((feature) => feature.blockingVhosts?.() ?? []),
       pinned: await definitions.pinnedTopics(),
       ordered: ordered.map(({ name }) => name),
     }
@@ -96,20 +95,13 @@ export class DrainService {
 
   /** By its settings, or by what its clients do. */
   #isOrdered({ config, name, typedPuts }: Topic): boolean {
-    const { host, locks, offsets, policies, pops } = this.#broker
-    if (
+    return (
       config.order ||
-      policies.of(name).isCompacted ||
+      this.#broker.policies.of(name).isCompacted ||
       config.attributes.get('message.type') === 'FIFO' ||
       isLiteParent(config) ||
-      typedPuts?.has('fifo')
-    )
-      return true
-    return [...offsets.statesOf(name)].some(({ group, offsets: byQueue }) =>
-      byQueue.some((_, queueId) => {
-        const queue = { group, topic: name, queueId }
-        return locks.holder(group, queue, host.clock.nowMs()) || pops.order.takenMs(queue) !== undefined
-      }),
+      typedPuts?.has('fifo') ||
+      this.#features.some((feature) => feature.isOrdered?.(name))
     )
   }
 
@@ -128,13 +120,9 @@ export class DrainService {
   }
 
   async #copies(group: string): Promise<Copies> {
-    const feeds = this.#bridge.feeds.wantedFrom(group)
-    const outboxed = this.#bridge.outboxes.all.reduce(
-      (sum, { count, target }) => sum + (target.group === group ? count : 0),
-      0,
-    )
+    const copies = this.#features.find(({ copiesWith }) => copiesWith)?.copiesWith?.(group)
     await this.#broker.queues.stored(true)
-    return { feeds, outboxed }
+    return copies ?? { feeds: [], outboxed: 0 }
   }
 
   async #remains({ feeds, quietMs }: RemainsQuery): Promise<string[]> {
@@ -148,7 +136,7 @@ export class DrainService {
             'If they continue, change the producers that choose this broker group, or the order setting of the topic at the NameServers',
           )
         : [`producers get ${time} to renew their routes`]),
-      ...(await new Remains(this.#broker).find(this.#bridge, feeds)),
+      ...(await new Remains(this.#broker, feeds).find()),
     ]
   }
 }

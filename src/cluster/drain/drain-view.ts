@@ -12,11 +12,10 @@ import {
   GET_REMAINS,
 } from '../../protocol/catalogue/drain-orders.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
-import { DEFAULT_HOST, groupOfHost } from '../../protocol/catalogue/hosts.ts'
+import { DEFAULT_HOST, DEFAULT_HOST_DISPUTE, groupOfHost } from '../../protocol/catalogue/hosts.ts'
 import { planOf } from '../../protocol/catalogue/slot-plan.ts'
 import { shareOf, TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
 import { nameKeeper } from '../adoption/keeper-change.ts'
-import { DEFAULT_HOST_DISPUTE } from '../../modules/bridge/cluster/catalogue-directory.ts'
 import type { Participant } from '../catalogue/participant.ts'
 import { counted } from './sentences.ts'
 

@@ -1,5 +1,5 @@
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
-import { bridgeGroups, copyHandlers } from '../../modules/bridge/cluster/bridge-groups.ts'
+import type { GroupFeature } from '../catalogue/group-feature.ts'
 import type { Participant } from '../catalogue/participant.ts'
 import type { OperationType } from '../operations/operation-type.ts'
 import { DrainGroup } from './drain-group.ts'
@@ -12,8 +12,9 @@ export function groupOperations(own: Participant): OperationType[] {
   return [new DrainGroup(view), new RemoveGroup(view)]
 }
 
-/** Attaches the copies between groups, and the drains that wait for them. */
+/** Attaches the features that call other groups, and the drains that wait for them. */
 export function groupHandlers(own: Participant): HandlerFamily {
-  const bridge = bridgeGroups(own)
-  return { ...copyHandlers(bridge), ...new DrainService(own.broker, bridge).handlers() }
+  const features: readonly GroupFeature[] = own.broker.features
+  const families = features.map((feature) => feature.joined?.(own))
+  return Object.assign({}, ...families, new DrainService(own.broker).handlers())
 }

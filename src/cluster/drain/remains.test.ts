@@ -1,25 +1,21 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { GroupBridge } from '../../modules/bridge/model/groups/group-bridge.ts'
 import { idOf } from '../../broker/tables/metadata/topic-ids.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { bridgeCluster } from '../../modules/bridge/cluster/bridge-groups.ts'
 import { TestPops } from '../../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { LITE_TOPIC_PROPERTY } from '../../protocol/model/lite-names.ts'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
-import { CatalogueDirectory } from '../../modules/bridge/cluster/catalogue-directory.ts'
 import { Remains } from './remains.ts'
 
 describe('Remains', () => {
   it('lists each kind of message that a group has not delivered', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     const { broker, clock } = test
     t.after(() => clock.advanceUntilSettled(test.close(), 60_000))
-    const bridge = new GroupBridge(broker.bridge, {
-      directory: new CatalogueDirectory(broker),
-      call: () => assert.fail(),
-    })
-    assert.deepEqual(await clock.advanceUntilSettled(new Remains(broker).find(bridge, []), 1000), [])
+    broker.feature(bridgeCluster).joined?.({ broker, groups: { call: () => assert.fail() } })
+    assert.deepEqual(await clock.advanceUntilSettled(new Remains(broker, []).find(), 1000), [])
     for (const topic of ['orders', 'idle', 'fed', '%RETRY%billing', '%DLQ%billing']) {
       test.topic(topic, 1)
       await test.send({ topic })
@@ -36,7 +32,7 @@ describe('Remains', () => {
     broker.definitions.writeTopics([{ config: topicConfig('ledger'), configs }])
     await test.send({ topic: 'ledger' })
     const feed = { name: 'fed', id: idOf(broker.topics.require('fed')), sinceMs: 0, offsets: [0] }
-    const remains = await clock.advanceUntilSettled(new Remains(broker).find(bridge, [feed]), 1000)
+    const remains = await clock.advanceUntilSettled(new Remains(broker, [feed]).find(), 1000)
     assert.deepEqual(
       remains.map((sentence) => sentence.split('. ')[0]),
       [

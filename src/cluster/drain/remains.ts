@@ -1,44 +1,38 @@
 import { utcText } from '../../base/host/utc-text.ts'
+import { pushAll } from '../../base/lists.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import { levelsOf } from '../../modules/rocketmq/model/admin/pending-delays.ts'
-import type { GroupBridge } from '../../modules/bridge/model/groups/group-bridge.ts'
-import type { Broker } from '../../broker/broker.ts'
-import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
-import { groupExists, isSubscribed, lagIn } from '../../broker/topics/offsets/unread.ts'
 import { GroupReports } from '../../broker/admin/reports/group-reports.ts'
-import { ParkedCount } from '../../modules/rocketmq/model/admin/parked-count.ts'
+import type { Broker } from '../../broker/broker.ts'
 import { keptMsOf } from '../../broker/retention/retention-rule.ts'
 import { TimerKind } from '../../broker/send/timer/index/timer-entry.ts'
+import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
+import { groupExists, isSubscribed, lagIn } from '../../broker/topics/offsets/unread.ts'
 import { shareOf, TOPICS } from '../../protocol/catalogue/topics.ts'
 import { DOCTOR_TOPIC } from '../../protocol/model/change-scope.ts'
-import { isLiteParent, liteRulesOf } from '../../protocol/model/lite-attributes.ts'
 import { groupOfTopic, isDlqTopic, isSystemGroup } from '../../protocol/model/names.ts'
 import type { WantedTopic } from '../../protocol/peer/copy-calls.ts'
+import type { DrainFeature, RemainsKind, RemainsSearch } from './drain-feature.ts'
 import { counted, listed } from './sentences.ts'
 
 /** The search for the last timer ends here. */
 const TIMERS_READ_MAX = 100_000
 
 const KINDS = {
-  backlog: ['backlog', 'Run the consumers, or use ternmq offset skip'],
-  retries: ['retries', 'Run the consumers'],
-  pops: ['popped messages without an ack', 'Run the consumers'],
-  letters: ['dead letters', 'Use ternmq dlq redrive, or export and delete their topic'],
-  lite: ['backlog of lite topics', 'Run the consumers, or wait until the lite topics expire'],
-  unread: [
-    'messages that no consumer group reads',
-    'Consume them, wait until they expire, or use ternmq message export and ternmq topic delete --broker',
-  ],
-  kept: [
-    'messages that compaction or a long retention keeps after their consumption',
-    'Copy them with ternmq message export if you need them, and use ternmq topic delete --broker',
-  ],
-  feeds: ['messages that bindings or sessions have not copied', 'The topic must be readable'],
-  outboxes: ['messages in outboxes', 'The groups of their topics must run'],
-  local: ['static or disputed topics', 'Remap or delete them, or use ternmq cluster resolve'],
+  backlog: { what: 'backlog', advice: 'Run the consumers, or use ternmq offset skip' },
+  retries: { what: 'retries', advice: 'Run the consumers' },
+  pops: { what: 'popped messages without an ack', advice: 'Run the consumers' },
+  letters: { what: 'dead letters', advice: 'Use ternmq dlq redrive, or export and delete their topic' },
+  unread: {
+    what: 'messages that no consumer group reads',
+    advice:
+      'Consume them, wait until they expire, or use ternmq message export and ternmq topic delete --broker',
+  },
+  kept: {
+    what: 'messages that compaction or a long retention keeps after their consumption',
+    advice: 'Copy them with ternmq message export if you need them, and use ternmq topic delete --broker',
+  },
+  local: { what: 'static or disputed topics', advice: 'Remap or delete them, or use ternmq cluster resolve' },
 } as const
-
-type Kind = keyof typeof KINDS
 
 /** The consumer groups for which the messages of a topic wait. Those that broadcast keep their own offsets. */
 export function readersOf(broker: Broker, topic: string): string[] {
@@ -53,55 +47,63 @@ export function readersOf(broker: Broker, topic: string): string[] {
 }
 
 /** Finds, once, what a group still has to deliver. */
-export class Remains {
+export class Remains implements RemainsSearch {
+  readonly feeds: readonly WantedTopic[]
+  readonly slices: WorkSlices
   readonly #broker: Broker
-  readonly #slices: WorkSlices
-  readonly #found = new Map<Kind, string[]>()
+  readonly #features: readonly DrainFeature[]
+  readonly #found = new Map<RemainsKind, string[]>()
 
-  constructor(broker: Broker) {
+  constructor(broker: Broker, feeds: readonly WantedTopic[]) {
+    this.feeds = feeds
+    this.slices = new WorkSlices(broker.host.clock)
     this.#broker = broker
-    this.#slices = new WorkSlices(broker.host.clock)
+    this.#features = broker.features
   }
 
   /** One sentence for each kind, with what the operator can do. */
-  async find({ outboxes, source }: GroupBridge, feeds: readonly WantedTopic[]): Promise<string[]> {
-    const { hostDirectory, topics } = this.#broker
+  async find(): Promise<string[]> {
+    const { topics } = this.#broker
     const waiting = await this.#waiting()
-    const fed = new Set(feeds.map(({ name }) => name))
+    const fed = new Set(this.feeds.map(({ name }) => name))
     for (const topic of topics.all()) {
-      if (this.#slices.isDue(8)) await this.#slices.pause()
+      if (this.slices.isDue(8)) await this.slices.pause()
       if (!topic.isSystem && !topic.isDeleted && topic.name !== DOCTOR_TOPIC)
         await this.#visit(topic, fed.has(topic.name))
     }
-    for (const feed of feeds) this.#count('feeds', source.lagOf(feed), feed.name)
-    for (const { count, target } of outboxes.all) this.#count('outboxes', count, target.topic)
+    const ofFeatures = this.#features.flatMap((feature) => feature.remains?.(this) ?? [])
     return [
-      ...[...this.#found].flatMap(([kind, items]) => listed(KINDS[kind][0], items, KINDS[kind][1])),
+      ...[...this.#found].flatMap(([{ advice, what }, items]) => listed(what, items, advice)),
       // a consumer may have returned a message meanwhile
       ...(waiting.length > 0 ? waiting : await this.#waiting()),
-      ...listed('virtual hosts with queues or sessions', hostDirectory.blocking(), 'Empty and delete those'),
+      ...ofFeatures,
     ]
   }
 
-  async #visit({ config, name }: Topic, isFed: boolean): Promise<void> {
+  async #visit(topic: Topic, isFed: boolean): Promise<void> {
+    const { name } = topic
     const { catalogue, mappings, store } = this.#broker
     const owner = groupOfTopic(name)
     const isShared =
       shareOf(catalogue.get(TOPICS, name), catalogue.group) && !catalogue.isDisputedHere(TOPICS.name, name)
-    if (owner === undefined && (mappings.get(name) || !isShared)) this.#add('local', name)
+    if (owner === undefined && (mappings.get(name) || !isShared)) this.#add(KINDS.local, name)
     if (!store.queues.has(name)) return
-    const liteReaders = isLiteParent(config) ? await this.#visitLite(name) : []
-    const readers = readersOf(this.#broker, name).filter((group) => !liteReaders.includes(group))
+    const ownReaders: string[] = []
+    for (const feature of this.#features) {
+      const counting = feature.topicRemains?.(topic, this)
+      if (counting) pushAll(ownReaders, await counting)
+    }
+    const readers = readersOf(this.#broker, name).filter((group) => !ownReaders.includes(group))
     for (const group of readers) this.#visitReader(name, group)
-    if (owner === undefined && this.#keepsHistory(name)) this.#count('kept', this.#sizeOf(name), name)
-    else if (readers.length + liteReaders.length === 0 && !isFed) await this.#visitUnread(name, owner)
+    if (owner === undefined && this.#keepsHistory(name)) this.count(KINDS.kept, this.#sizeOf(name), name)
+    else if (readers.length + ownReaders.length === 0 && !isFed) await this.#visitUnread(name, owner)
   }
 
   async #visitUnread(name: string, owner: string | undefined): Promise<void> {
     if (owner !== undefined && isDlqTopic(name)) {
       const { all, open = all } = await GroupReports.of(this.#broker).letters.of(owner)
-      this.#count('letters', open, name)
-    } else this.#count(owner === undefined ? 'unread' : 'retries', this.#sizeOf(name), name)
+      this.count(KINDS.letters, open, name)
+    } else this.count(owner === undefined ? KINDS.unread : KINDS.retries, this.#sizeOf(name), name)
   }
 
   #keepsHistory(topic: string): boolean {
@@ -116,56 +118,33 @@ export class Remains {
   }
 
   #visitReader(topic: string, group: string): void {
-    const { offsets, pops, store } = this.#broker
+    const { inFlight, offsets, store } = this.#broker
     const state = offsets.find(group, topic)
     let [lag, held] = [0, 0]
     for (const queue of store.queues.allOf(topic)) {
       lag += lagIn(this.#broker, state, queue)
-      if (state) held += pops.heldCount(state, queue.queueId)
+      if (state) held += inFlight.heldCount(state, queue.queueId)
     }
-    this.#count(groupOfTopic(topic) === undefined ? 'backlog' : 'retries', lag, `${topic} for ${group}`)
-    this.#count('pops', held, `${topic} for ${group}`)
-  }
-
-  /** @returns the consumer groups of the lite topics */
-  async #visitLite(topic: string): Promise<string[]> {
-    const { groups, lite } = this.#broker
-    const bound = groups
-      .configs()
-      .flatMap((each) => (liteRulesOf(each).parent === topic ? each.groupName : []))
-    for (const group of bound)
-      this.#count('lite', Number((await lite.reports.lags(group, 1)).totalLagCount), `${topic} for ${group}`)
-    const family = lite.index.familyOf(topic)
-    let unread = 0
-    // a lag leaves out the lite topics that nobody has subscribed to
-    for (const { end, first, name } of bound.length > 0 ? family.queues.values() : []) {
-      if (bound.every((group) => family.offsetOf(group, name) === undefined)) unread += end - first
-      if (this.#slices.isDue()) await this.#slices.pause()
-    }
-    this.#count('lite', unread, topic)
-    return bound
+    this.count(
+      groupOfTopic(topic) === undefined ? KINDS.backlog : KINDS.retries,
+      lag,
+      `${topic} for ${group}`,
+    )
+    this.count(KINDS.pops, held, `${topic} for ${group}`)
   }
 
   /** The messages that are not in their queues yet. */
   async #waiting(): Promise<string[]> {
     const broker = this.#broker
-    const delayed = (await levelsOf(broker)).reduce((sum, { next, queue }) => sum + queue.maxOffset - next, 0)
+    const ofFeatures: string[] = []
+    for (const feature of this.#features)
+      if (feature.waitingRemains) pushAll(ofFeatures, await feature.waitingRemains())
     const { end, indexed } = broker.timers.progress
     const timers = broker.timers
       .counts()
       .all.reduce((sum, { count }) => sum + Math.max(count, 0), end - indexed)
     return [
-      ...counted(
-        'half messages',
-        broker.transactions.count,
-        'Run their producers: see ternmq transaction pending',
-      ),
-      ...counted(
-        'parked half messages',
-        await new ParkedCount(broker).read(),
-        'Use ternmq transaction resume',
-      ),
-      ...counted('retries and messages with a delay level', delayed, 'Wait: see ternmq delay summary'),
+      ...ofFeatures,
       ...counted(
         'timers',
         timers,
@@ -180,16 +159,16 @@ export class Remains {
       lastMs = dueMs
       isRolled ||= kind === TimerKind.ROLL
       if (++count === TIMERS_READ_MAX) break
-      if (this.#slices.isDue()) await this.#slices.pause()
+      if (this.slices.isDue()) await this.slices.pause()
     }
     return `${utcText(lastMs)}${isRolled || count === TIMERS_READ_MAX ? ' or later' : ''}`
   }
 
-  #count(kind: Kind, count: number, place: string): void {
+  count(kind: RemainsKind, count: number, place: string): void {
     if (count > 0) this.#add(kind, `${count} in ${place}`)
   }
 
-  #add(kind: Kind, item: string): void {
+  #add(kind: RemainsKind, item: string): void {
     if (!this.#found.get(kind)?.push(item)) this.#found.set(kind, [item])
   }
 }

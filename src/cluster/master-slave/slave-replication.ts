@@ -245,7 +245,7 @@ export class SlaveReplication implements Replication {
 
   /** Called when this slave has all messages of its master, which accepts no more. */
   hasAllMessages(): void {
-    this.#parts.broker.hasAllMessages()
+    this.#parts.broker.history.hasAllMessages()
   }
 
   /** Called before this slave replaces a failed master. */

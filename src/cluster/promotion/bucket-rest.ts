@@ -29,7 +29,7 @@ export async function fetchForStart(broker: Broker, recovery: StepRunner): Promi
   const { store } = broker
   store.damage.hasReplicas = () => true
   store.isUnused = true
-  await recovery.run(broker.openingStore())
+  await recovery.run(broker.lifecycle.openingStore())
   try {
     await store.tier?.fetchRest()
   } catch (cause) {

@@ -29,7 +29,7 @@ export async function beginWork(
   if (!broker.role.isSlave && (damage.holdsMaster || damage.isEndInDoubt)) return 'held'
   await search?.takeQueueEnds(broker)
   try {
-    broker.begin()
+    broker.lifecycle.begin()
     return undefined
   } catch (error) {
     if (!(error instanceof AwaitsRepair)) throw error

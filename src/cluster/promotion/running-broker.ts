@@ -159,7 +159,8 @@ export class RunningBroker {
       const store = new MessageStore(host, turn, storeSettings, this.#parts.groupClock)
       const role = { isSlave, brokerId: values.brokerId }
       const memory = this.#parts.budget.memory.heap
-      return new Broker({ settings, role, host, turn, memory, store, processId, features: setup.features })
+      const { features, monitors } = setup
+      return new Broker({ settings, role, host, turn, memory, store, processId, features, monitors })
     }
     if (setup.hasBucket && note.wasSlave && search && !isSlave)
       await fetchForStart(create(true), this.recovery)
@@ -174,7 +175,7 @@ export class RunningBroker {
     const awaited = isSlave ? undefined : search?.awaitedSlaves
     store.damage.startsWithOpenEnd = held?.isEndOpen ?? awaited === 'all'
     store.damage.isEndUnchecked = held?.isEndUnchecked ?? awaited === 'one'
-    await this.recovery.run(broker.openingStore())
+    await this.recovery.run(broker.lifecycle.openingStore())
     if (values.brokerRole !== 'SLAVE') await refuseIncomplete(broker, cut)
     return { broker, competitor, cut, note, replication, search }
   }

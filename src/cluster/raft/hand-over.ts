@@ -198,7 +198,7 @@ export class HandOver {
     const { ports } = this.#parts
     const hasEnded = (): boolean => !node?.report.isServing
     ports.drain()
-    broker.refuseWaiting()
+    broker.lifecycle.refuseWaiting()
     await this.#wait(() => hasEnded() || ports.isDrained, RESPONSES_MS_MAX)
     node?.transfer(successor)
     await this.#wait(hasEnded, ELECTION_MS_MAX)

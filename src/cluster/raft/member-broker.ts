@@ -122,7 +122,7 @@ export class MemberBroker {
     opened.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
     // a new broker has taken its share of this turn
     await new WorkSlices(host.clock).pause()
-    await recovery.run(opened.broker.openingStore())
+    await recovery.run(opened.broker.lifecycle.openingStore())
     try {
       await opened.#begin(found, recovery)
     } catch (error) {
@@ -144,6 +144,7 @@ export class MemberBroker {
       store,
       processId,
       features: setup.features,
+      monitors: setup.monitors,
       bootMonoMs: parts.bootMonoMs,
     })
     this.broker = broker
@@ -247,7 +248,7 @@ export class MemberBroker {
     this.#derived.stop()
     const { broker } = this
     this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
-    broker.lead(this.#isInDoubt)
+    broker.lifecycle.lead(this.#isInDoubt)
     this.seat.update()
   }
 
@@ -262,7 +263,7 @@ export class MemberBroker {
     this.#follower.abandon()
     this.#parts.ports.abort()
     this.broker.longRequests.stop()
-    this.broker.refuseWaiting()
+    this.broker.lifecycle.refuseWaiting()
   }
 
   /**
@@ -291,7 +292,7 @@ export class MemberBroker {
     setup.opened(broker)
     serveLog(this.calls, localLog(broker.store))
     serveExpiredEnds(this.calls, broker.store)
-    broker.follow()
+    broker.lifecycle.follow()
     // the journal tells where the log ends
     broker.store.damage.isEndOpen = false
     this.#repairer.start()

@@ -165,7 +165,7 @@ export class RunningMember {
     this.#needsDrain = true
     if (this.#timer) this.#mesh.report()
     this.#ports.drain()
-    if (this.#ports.leader === 'self') this.broker?.refuseWaiting()
+    if (this.#ports.leader === 'self') this.broker?.lifecycle.refuseWaiting()
     await this.#ports.stop()
     this.recovery.stop()
     this.#timer?.cancel()

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { MqError } from '../../base/errors.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { decodeRegisterBrokerBody } from '../../protocol/body/register-broker-body.ts'
 import { encodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
@@ -33,7 +33,7 @@ function routeTo(master: string | undefined): RemotingCommand {
 }
 
 it('BrokerRegistration soon detects that another broker of its name has registered at the same time', async (t) => {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   // as with RocketMQ's NameServers, the last broker to register gets the name
   let holder: string | undefined
@@ -61,7 +61,7 @@ it('BrokerRegistration soon detects that another broker of its name has register
 })
 
 it('BrokerRegistration names the missing setting if a NameServer requires a signature', async (t) => {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   const warn = t.mock.method(test.broker.host.log, 'warn')
   const client = { connected: () => undefined, invoke: async () => response(16) }
@@ -82,7 +82,7 @@ it('BrokerRegistration names the missing setting if a NameServer requires a sign
 })
 
 it('BrokerRegistration registers again when a broker that had taken its entry is gone', async (t) => {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   let holder: string | undefined
   let registrations = 0
@@ -118,7 +118,7 @@ it('BrokerRegistration registers again when a broker that had taken its entry is
 
 /** The registrations of a slave, as numbers of topics, at a NameServer with or without its master. */
 async function slaveRegistrations(t: TestContext, hasMaster: boolean, silent?: string) {
-  const test = BrokerFixture.open({ settings: { isSlave: true, brokerId: 1 } })
+  const test = ModuleFixture.open({ settings: { isSlave: true, brokerId: 1 } })
   t.after(() => test.close())
   const counts: number[] = []
   const client = {

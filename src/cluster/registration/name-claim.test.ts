@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../base/errors.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { encodeBrokerMemberGroup } from '../../protocol/body/cluster-info.ts'
 import { encodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
@@ -29,7 +29,7 @@ function claimOf(
   t: TestContext,
   world: { holder: string | undefined; other: (code: number) => RemotingCommand },
 ) {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   /** The NameServer's list of rejected brokers. */
   const noted = new Set<string | undefined>()

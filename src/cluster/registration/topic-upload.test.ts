@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { MqError } from '../../base/errors.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { decodeRegisterBrokerBody } from '../../protocol/body/register-broker-body.ts'
 import { encodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import type { CommandParts, RemotingCommand } from '../../protocol/frame/remoting-command.ts'
@@ -75,7 +75,7 @@ class StrictNamesrv {
 }
 
 function open(t: TestContext, history = { wasAccepted: false }) {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   const { broker, clock } = test
   broker.topics.putAll(NAMES.map((name) => topicConfig(name)))

@@ -2,13 +2,13 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../base/steps.ts'
 import { topicChange } from '../../broker/admin/definitions.ts'
-import { GroupAdmin } from '../../modules/rocketmq/model/admin/group-admin.ts'
-import { TopicAdmin, type TopicChange } from '../../modules/rocketmq/model/admin/topic-admin.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { TestCatalogue } from '../../broker/tables/catalogue/test-kit/test-catalogue.ts'
 import { idOf } from '../../broker/tables/metadata/topic-ids.ts'
 import { whenCreated } from '../../broker/tables/metadata/topic-pending.ts'
-import type { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { GroupAdmin } from '../../modules/rocketmq/model/admin/group-admin.ts'
+import { TopicAdmin, type TopicChange } from '../../modules/rocketmq/model/admin/topic-admin.ts'
+import type { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { CONSUMER_GROUPS, LEFT_OFFSETS } from '../../protocol/catalogue/consumer-groups.ts'
 import { GROUPS, type GroupEntry } from '../../protocol/catalogue/groups.ts'
 import { TOPICS, type TopicEntry } from '../../protocol/catalogue/topics.ts'
@@ -46,7 +46,7 @@ class Stage extends TestCatalogue {
     return this.run(this.at('a').catalogue.change((draft) => draft.set(GROUPS, group, entry)))
   }
 
-  fixture(group: string): BrokerFixture {
+  fixture(group: string): ModuleFixture {
     return this.running.get(group)?.fixture ?? assert.fail(`${group} is down`)
   }
 

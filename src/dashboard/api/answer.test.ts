@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import type { CallResult } from '../../admin/calls/call-verb.ts'
 import { MqError } from '../../base/errors.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { api } from '../../server/offers.ts'
 import { TestExchange } from '../test-kit/test-exchange.ts'
 import { type AnswerParts, answer } from './answer.ts'
 import type { ApiRequest } from './api-request.ts'
@@ -31,6 +32,7 @@ async function asked(
   const [reply, clock] = [new TestExchange(''), new VirtualClock(0)]
   if (given.isHeld) reply.held = []
   void answer({ ...request, ...given }, reply, {
+    api,
     clock,
     run,
     version: '1',
@@ -136,7 +138,7 @@ describe('a download', () => {
 })
 
 it('the OpenAPI document has no operation twice, and no broken reference', () => {
-  const document = openApiDocument('1')
+  const document = openApiDocument(api, '1')
   const text = JSON.stringify(document)
   const ids = text.match(/"operationId":"\w+"/g) ?? []
   assert.equal(new Set(ids).size, Object.values(document.paths).flatMap(Object.keys).length)

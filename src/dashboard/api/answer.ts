@@ -1,18 +1,19 @@
 import { type Call, callOf } from '../../admin/calls/call.ts'
 import { callErrorOf } from '../../admin/calls/call-error.ts'
 import type { CallContext, CallResult } from '../../admin/calls/call-verb.ts'
-import { offerNamed } from '../../admin/calls/offers.ts'
 import type { Clock } from '../../base/host.ts'
 import { type Reply, sendJson } from '../exchange.ts'
 import { jsonObject } from '../json-body.ts'
 import { Refusal } from '../refusal.ts'
 import { API_PREFIX } from '../routes.ts'
 import { type ApiRequest, NDJSON_TYPE, OPENAPI_ROUTE } from './api-request.ts'
+import type { OfferedApi } from './openapi.ts'
 import { methodsOf, openApiDocument } from './openapi.ts'
 import { type Run, sendDownload, sendStream } from './streams.ts'
 
 /** Everything that an answer needs. */
 export interface AnswerParts {
+  readonly api: OfferedApi
   readonly clock: Clock
   readonly version: string
   /** Its reason is a `Refusal`. */
@@ -27,9 +28,9 @@ export async function answer(request: ApiRequest, reply: Reply, parts: AnswerPar
   try {
     if (request.route === OPENAPI_ROUTE) {
       checkMethod(request, ['GET'])
-      return sendJson(reply, 200, openApiDocument(version))
+      return sendJson(reply, 200, openApiDocument(parts.api, version))
     }
-    const { call, format } = requestedCall(request)
+    const { call, format } = requestedCall(request, parts.api)
     const run: Run = async (listener) => {
       try {
         const result = await parts.run(call, listener)
@@ -55,11 +56,14 @@ function refusalOf(error: unknown, call?: Call): Refusal {
 }
 
 /** @throws Refusal, MqError invalidParameter */
-function requestedCall(request: ApiRequest): { call: Call; format: 'csv' | 'ndjson' | undefined } {
+function requestedCall(
+  request: ApiRequest,
+  { offers }: OfferedApi,
+): { call: Call; format: 'csv' | 'ndjson' | undefined } {
   const { body, method, query, route } = request
   const [, path = '', ending] = /^([a-z-]+(?:\/[a-z-]+)?)(?:\.(csv|ndjson))?$/.exec(route) ?? []
   const format = ending as 'csv' | 'ndjson' | undefined
-  const offer = offerNamed(path.replace('/', ' '))
+  const offer = offers.find(({ words }) => words === path.replace('/', ' '))
   if (!offer || (format && offer.changes))
     throw new Refusal('notFound', `There is no such route. ${API_PREFIX}${OPENAPI_ROUTE} lists all.`)
   checkMethod(request, format ? ['GET'] : methodsOf(offer))

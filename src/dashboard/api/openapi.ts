@@ -1,12 +1,9 @@
-import { type Offer, offers } from '../../admin/calls/offers.ts'
+import type { Offer } from '../../admin/calls/offers.ts'
 import { objectSchemaOf, schemaOf } from '../../admin/calls/option-schema.ts'
-import { readings } from '../../admin/calls/present-state.ts'
 import { API_PREFIX } from '../routes.ts'
 import { NDJSON_TYPE, OPENAPI_ROUTE } from './api-request.ts'
 import { type Fields, listOf, objectOf, ref, type Schema, text } from './fields.ts'
-import { results } from './results.ts'
 import { schemas } from './schemas.ts'
-import { shapes } from './shapes.ts'
 
 const JSON_MEDIA = 'application/json'
 
@@ -28,8 +25,14 @@ interface OpenApiDocument {
   readonly paths: Readonly<Record<string, Operations>>
 }
 
-/** Describes the API in OpenAPI 3.1. Everything about verbs comes from their options, and from `results`. */
-export function openApiDocument(version: string): OpenApiDocument {
+/** The commands that a server offers, and the shapes of their results by name. */
+export interface OfferedApi {
+  readonly offers: readonly Offer[]
+  readonly shapes: Fields
+}
+
+/** Describes the API in OpenAPI 3.1. Everything about a command comes from its declaration. */
+export function openApiDocument({ offers, shapes }: OfferedApi, version: string): OpenApiDocument {
   return {
     openapi: '3.1.0',
     info: {
@@ -73,9 +76,8 @@ function nameOf(offer: Offer, base: 'Result' | 'Line'): string {
 }
 
 /** The fields of the result that depend on the verb. */
-export function ownFieldsOf({ words }: Offer): Fields {
-  const { record, rows } = results[words] ?? {}
-  const present = results[readings[words]?.words ?? '']?.rows
+export function ownFieldsOf({ record, rows, ...offer }: Offer): Fields {
+  const present = offer.present?.offer.rows
   const about = text('of a preview: what the rows show, or why there are none')
   return {
     ...(rows && { rows: listOf(ref(rows)) }),

@@ -1,4 +1,5 @@
 import { problemKinds } from '../../admin/reports/problem.ts'
+import type { Fields } from './fields.ts'
 import {
   count,
   decimal,
@@ -12,9 +13,7 @@ import {
   time,
   yesOrNo,
 } from './fields.ts'
-import { hostShapes } from './host-shapes.ts'
 import { operationShapes } from './operation-shapes.ts'
-import { sessionShapes } from './session-shapes.ts'
 
 const id = text('the unique id of the message')
 const offsetId = text('the id that names its broker and its place in the log')
@@ -451,23 +450,12 @@ const userShapes = {
   }),
 }
 
-export type ShapeName = keyof (typeof messageShapes &
-  typeof topicShapes &
-  typeof groupShapes &
-  typeof brokerShapes &
-  typeof userShapes &
-  typeof sessionShapes &
-  typeof operationShapes &
-  typeof hostShapes)
-
 /** The fields of rows and records. Generated clients name their types after the keys. */
-export const shapes: Readonly<Record<ShapeName, Schema>> = {
+export const shapes: Fields = {
   ...messageShapes,
   ...topicShapes,
   ...groupShapes,
   ...brokerShapes,
   ...userShapes,
-  ...sessionShapes,
-  ...hostShapes,
   ...operationShapes,
 }

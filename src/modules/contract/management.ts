@@ -1,12 +1,15 @@
+import type { AccessControl } from '../../access/access-control.ts'
+import type { Caller, CallerSource } from '../../access/caller.ts'
 import type { AccountAdmin } from '../../auth/account-admin.ts'
 import type { HostAccounts } from '../../auth/host-accounts.ts'
+import type { AdminCall } from '../../auth/requests/admin-call.ts'
 import type { Connection, Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { ProcessUsage } from '../../base/process-usage.ts'
-import type { LeaderHistory } from '../../broker/tables/audit/leader-history.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { LeaderHistory } from '../../broker/tables/audit/leader-history.ts'
 import type { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import type { HandlerFamily, Request } from '../../protocol/frame/request.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
 
 /** The parts of a server that tools read and change. */
@@ -16,6 +19,8 @@ export interface Management {
   readonly accounts: AccountAdmin | undefined
   readonly hostAccounts: HostAccounts
   readonly usage: ProcessUsage
+  /** Those of all modules. */
+  readonly requests: readonly AdminRequests[]
   readonly leaders: LeaderHistory
   /** With it, the dashboard proves the addresses of its users. */
   readonly originKey: string | undefined
@@ -58,4 +63,31 @@ export interface BrokerConfigPort {
   mayChange(peer: Peer): boolean
   /** Undefined with users. */
   readonly trust?: PeerTrust | undefined
+}
+
+/** The admin requests of a module. They arrive at the main port of a broker, which applies their declarations first. */
+export interface AdminRequests {
+  readonly calls: readonly AdminCall[]
+  /** Called for each broker. See `jsonHandlers`. */
+  handlers(parts: AdminParts): HandlerFamily
+  /** Returns which queues of virtual hosts the sender may see in the reports of others. At most one module has it. */
+  visibleQueues?(parts: AdminParts, request: Request): VisibleQueues
+}
+
+export interface VisibleQueues {
+  sees(vhost: string, queue: string): boolean
+  /** Like `sees`, for a queue that may be gone with its virtual host. */
+  seesPast(vhost: string, queue: string): boolean
+}
+
+/** What the handlers of admin requests get. */
+export interface AdminParts {
+  readonly broker: Broker
+  readonly access: AccessControl
+  readonly management: Management
+  /** The signature of each request has been checked. */
+  readonly senders: {
+    callerOf(request: Request): Caller
+    sourceOf(request: Request): CallerSource
+  }
 }

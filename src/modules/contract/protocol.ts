@@ -1,5 +1,4 @@
 import type { Setting, ValuesOf } from '../../base/setting.ts'
-import type { FeatureFactory } from '../../broker/broker.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Service, ServiceContext } from './service.ts'
 
@@ -33,8 +32,8 @@ export interface Protocol<Table extends SettingTable = SettingTable> {
   readonly awaitsCommits?: boolean
   /** Whether other groups pass clients on to its gateway (`PassedClients`). A leader serves these also if the port is off. */
   readonly crossesGroups?: boolean
-  /** Its tables and rules in the broker. They are active also if the port is off. */
-  readonly features?: readonly FeatureFactory[]
+  /** Whether these settings name files that `Service.reload` reads again. */
+  hasFiles?(values: ValuesOf<SettingTable>): boolean
   /** Called once in each process with a broker, also if the port is off. */
   start(context: ServiceContext<ValuesOf<Table>>): Service
 }

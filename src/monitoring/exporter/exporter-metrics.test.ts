@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../base/errors.ts'
 import { seriesOf } from '../../base/metric.ts'
 import type { ClientChannel } from '../../broker/topics/clients/client-channel.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { encodeConsumerRunningInfo } from '../../protocol/body/consumer-running-info.ts'
 import { OPEN_QUESTIONS_MAX, ROUND_PAUSE_MS } from './consumer-statuses.ts'
 import { metricsOfExporter } from './exporter-metrics.ts'
@@ -14,15 +14,15 @@ const LOOP = {
 }
 const FAILED = 'client_consume_fail_msg_count'
 
-function opened(t: TestContext): BrokerFixture {
-  const test = BrokerFixture.open()
+function opened(t: TestContext): ModuleFixture {
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   test.topic('orders')
   return test
 }
 
 /** All values of a metric, each after its topic and group. */
-async function valuesOf({ broker }: BrokerFixture, name: string, topic?: string): Promise<string[]> {
+async function valuesOf({ broker }: ModuleFixture, name: string, topic?: string): Promise<string[]> {
   const metric = metricsOfExporter(broker, LOOP).find((each) => each.name === `rocketmq_${name}`)
   return [...(await seriesOf(metric ?? assert.fail(name), undefined))]
     .flatMap((sample) => (sample && (topic ?? sample.labels.topic) === sample.labels.topic ? sample : []))
@@ -31,7 +31,7 @@ async function valuesOf({ broker }: BrokerFixture, name: string, topic?: string)
     )
 }
 
-function answerWith(test: BrokerFixture, runningInfo: Required<ClientChannel>['runningInfo']): void {
+function answerWith(test: ModuleFixture, runningInfo: Required<ClientChannel>['runningInfo']): void {
   const silent = test.channelOf(0)
   test.channelOf = () => ({ ...silent, runningInfo })
 }
@@ -107,7 +107,7 @@ describe('the metrics of the exporter', () => {
     await valuesOf(test, FAILED)
     await test.clock.settle()
     assert.deepEqual(await valuesOf(test, FAILED), ['orders billing 2'])
-    test.broker.connectionClosed(1)
+    test.broker.lifecycle.connectionClosed(1)
     assert.deepEqual(await valuesOf(test, FAILED), [])
   })
 

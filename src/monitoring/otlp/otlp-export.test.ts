@@ -6,7 +6,7 @@ import type { AddressInfo, Server } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import type { MetricData } from '@opentelemetry/sdk-metrics'
 import { realUploads } from '../../base/host/real/real-uploads.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import { sourceOf } from '../test-kit/whole-page.ts'
 import { startOtlpExport } from './otlp-export.ts'
@@ -15,19 +15,19 @@ import { OtlpReader, POINTS_PER_REQUEST } from './otlp-reader.ts'
 const INTERVAL_MS = 1000
 const TIMEOUT_MS = 300
 
-function opened(t: TestContext): BrokerFixture {
-  const test = BrokerFixture.open()
+function opened(t: TestContext): ModuleFixture {
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   test.topic('orders')
   return test
 }
 
-function readerOf({ broker }: BrokerFixture, isDelta: boolean): OtlpReader {
+function readerOf({ broker }: ModuleFixture, isDelta: boolean): OtlpReader {
   return new OtlpReader({ ...sourceOf(broker), labels: { env: 'test' } }, isDelta)
 }
 
 /** Lets the virtual clock run the slices of some work. */
-async function finished<Result>({ clock }: BrokerFixture, work: Promise<Result>): Promise<Result> {
+async function finished<Result>({ clock }: ModuleFixture, work: Promise<Result>): Promise<Result> {
   let isDone = false
   const end = (): void => {
     isDone = true
@@ -38,7 +38,7 @@ async function finished<Result>({ clock }: BrokerFixture, work: Promise<Result>)
 }
 
 /** @param failing the request with this metric fails */
-function requestsOf(test: BrokerFixture, reader: OtlpReader, failing = ''): Promise<MetricData[][]> {
+function requestsOf(test: ModuleFixture, reader: OtlpReader, failing = ''): Promise<MetricData[][]> {
   const read = async (): Promise<MetricData[][]> => {
     const requests: MetricData[][] = []
     for await (const metrics of reader.read(test.broker)) {
@@ -60,7 +60,7 @@ function pointsOf(requests: MetricData[][], name: string): { attributes: object;
 /** Exports to a server. Its log lines are events `line`, with the error or the text. */
 async function exportTo(
   t: TestContext,
-  { broker, clock }: BrokerFixture,
+  { broker, clock }: ModuleFixture,
   metricsExporterType: 'OTLP_GRPC' | 'OTLP_HTTP',
   server: Server,
 ): Promise<EventEmitter> {

@@ -63,7 +63,7 @@ export class OtlpReader {
    * next. So the next delta includes what a failed request had.
    */
   async *read(broker: Broker): AsyncGenerator<MetricData[]> {
-    const ofBroker = this.#ofBrokers.get(broker) ?? new Counters(broker.startedMs)
+    const ofBroker = this.#ofBrokers.get(broker) ?? new Counters(broker.lifecycle.startedMs)
     this.#ofBrokers.set(broker, ofBroker)
     const shared = { ...sharedLabelsOf(this.#source), ...(this.#isDelta && { aggregation: 'delta' }) }
     yield* this.#read(metricsOfProcess(this.#source), this.#ofProcess, shared)

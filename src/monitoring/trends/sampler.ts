@@ -1,13 +1,14 @@
 import { messageOf } from '../../base/errors.ts'
 import { STEPS_PER_READING } from '../../base/work-slices.ts'
+import { ReportSlices } from '../../broker/admin/reports/report-page.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Topic } from '../../broker/tables/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../broker/topics/offsets/consumer-offsets.ts'
 import { hasLag, isSubscribed, lagIn } from '../../broker/topics/offsets/unread.ts'
-import { ReportSlices } from '../../broker/admin/reports/report-page.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import { logSpaceOf } from '../../store/retention/retention-plan.ts'
+import type { MetricsFeature } from '../metrics-feature.ts'
 import { type Figures, keyOf, type SampleFacts, type TrendBook } from './trend-book.ts'
 
 /** A size may need reads of the disk, so a sample measures the topics of about this many queues, in rotation. */
@@ -98,7 +99,8 @@ export class Sampler {
 
   /** Undefined if it cannot be read, which must not end the history of the others. */
   async #bytesOf({ name }: Topic): Promise<number | undefined> {
-    const { host, sizes, store } = this.broker
+    const { host, store } = this.broker
+    const { sizes } = this.broker.retention
     try {
       return (await sizes.ofTopic(name)).liveBytes
     } catch (error) {
@@ -153,13 +155,14 @@ export class Sampler {
 
   /** @returns their sum */
   async #noteQueues(): Promise<Sum> {
-    const { hosts, queues } = this.broker
+    const { queues } = this.broker
+    const features: readonly MetricsFeature[] = this.broker.features
+    const owner = features.find((feature) => feature.externalStatusOf)
     const sum = noSum()
     for (const queue of queues.all()) {
-      const own = hosts.find(queue.shape.space)?.queues
-      const { delivered, published, ready, readyBytes, unacked, unackedBytes } = (own ?? queues).statusOf(
-        queue,
-      )
+      const external = owner?.externalStatusOf?.(queue)
+      const { delivered, published, ready, readyBytes, unacked, unackedBytes } =
+        external ?? queues.statusOf(queue)
       const figures = {
         inCount: growthOf(this.#ins, queue, published),
         outCount: growthOf(this.#outs, queue, delivered),
@@ -167,7 +170,7 @@ export class Sampler {
         bytes: readyBytes + unackedBytes,
       }
       // a stream is a topic, and keeps what was read
-      if (own?.typeOf(queue) !== 'stream') {
+      if (!external) {
         sum.inCount += figures.inCount
         sum.outCount += figures.outCount
         sum.lag += figures.lag

@@ -5,7 +5,7 @@ import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { RANGE_SECONDS, TREND_RANGES, type TrendStep } from '../../protocol/body/trends.ts'
 import { PastAlerts } from './past-alerts.ts'
 import { type Point, Series } from './series.ts'
@@ -198,7 +198,7 @@ describe('the file of trends', () => {
 
 describe('the trends of a broker', () => {
   it('have the counts, lag and size of topics and groups, also after a restart', async () => {
-    const fixture = BrokerFixture.open()
+    const fixture = ModuleFixture.open()
     const { broker, clock, host } = fixture
     const config = { historyBytesMax: MIB, storePathRootDir: '/trends' }
     const start = () => new TrendRecorder({ ...host, config, broker: () => broker }, clock.monoMs())

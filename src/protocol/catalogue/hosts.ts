@@ -65,3 +65,5 @@ export function groupOfHost(copy: Pick<EntryLog, 'get'>, name: string): string |
     (name === DEFAULT_HOST ? copy.get(CLUSTER, '')?.keeper : undefined)
   )
 }
+
+export const DEFAULT_HOST_DISPUTE = disputeKey(HOSTS.name, DEFAULT_HOST)

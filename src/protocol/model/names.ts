@@ -244,3 +244,14 @@ function checkName(kind: 'topic' | 'group', name: string, lengthMax: number): vo
     )
   }
 }
+
+/** Whether a topic belongs to applications, and not to the broker, a consumer group or a stream. */
+export function isOrdinaryTopic({
+  isSystem,
+  name,
+}: {
+  readonly isSystem: boolean
+  readonly name: string
+}): boolean {
+  return !isSystem && !name.startsWith(PUBLIC_STREAM_PREFIX) && groupOfTopic(name) === undefined
+}

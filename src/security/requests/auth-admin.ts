@@ -4,13 +4,7 @@ import { aclJson, decodeAcl, parsePolicyType } from '../../auth/policy.ts'
 import { asLocalChange, asQuery, type Declarations } from '../../auth/requests/declaration.ts'
 import { onCluster } from '../../auth/requests/rights.ts'
 import { parseResourcePattern } from '../../auth/resource.ts'
-import {
-  checkUsername,
-  decodeUserChange,
-  type User,
-  type UserChange,
-  userInfoJson,
-} from '../../auth/user.ts'
+import { checkUsername, decodeUserChange, type User, type UserChange, userInfoJson } from '../../auth/user.ts'
 import type { UserEdit } from '../../auth/user-directory.ts'
 import { deleteUser, type UserTables } from '../../auth/user-entries.ts'
 import { MqError } from '../../base/errors.ts'

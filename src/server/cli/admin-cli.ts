@@ -5,7 +5,6 @@ import { addAdminCommands, addCalledVerbs } from '../../admin/cli/commands.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import { terminalWidth } from '../../admin/output/terminal.ts'
 import { reachWith } from '../../admin/reach.ts'
-import { verbsOf } from '../../admin/verb-files.ts'
 import { replaceFileSync } from '../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
@@ -14,6 +13,7 @@ import { SILENT_LOG } from '../../base/silent-log.ts'
 import { writtenText } from '../../base/written/text.ts'
 import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
+import { allVerbs, loadModuleTools, nouns, shortcuts, verbsOf } from '../commands.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from '../config/home-dir.ts'
 import { DIALECTS } from '../dialects.ts'
@@ -37,7 +37,7 @@ export async function addAdminCli(
   word: string | undefined,
   isAlone: boolean,
 ): Promise<void> {
-  const verbs = word === 'completion' ? (await import('../../admin/verbs.ts')).verbs : await verbsOf(word)
+  const verbs = word === 'completion' ? await allVerbs() : await verbsOf(word)
   const add = isAlone ? addCalledVerbs : addAdminCommands
   const environment = processEnvironment()
   add(program, environment, verbs, (exitCode) => {
@@ -64,6 +64,8 @@ function processEnvironment(): CliEnvironment {
   return {
     variables: process.env,
     dialects: DIALECTS,
+    modules: loadModuleTools,
+    commands: { nouns, shortcuts, all: allVerbs },
     configDir: `${XDG_CONFIG_HOME || `${homeDir()}/.config`}/ternmq`,
     clock,
     log: SILENT_LOG,

@@ -6,7 +6,7 @@ import { CATALOGUE_NAMESPACE } from '../../protocol/catalogue/status.ts'
 import { storeSettingsOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
 import { type MachineState, readMachineState } from '../machine/machine-state.ts'
-import { protocols } from '../protocols.ts'
+import { modules } from '../modules.ts'
 import { catalogueOf } from '../system/catalogue.ts'
 import { configAt } from '../system/store-places.ts'
 
@@ -17,7 +17,7 @@ export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): B
   return {
     storePathRootDir,
     storePathCommitLog,
-    files: catalogueOf(protocols),
+    files: catalogueOf(modules),
     get namedFiles() {
       return {
         plainAclFile: aclEnable ? plainAclFile : '',

@@ -1,10 +1,11 @@
 import { Command, CommanderError, Help } from 'commander'
+import { calledWord } from '../../admin/cli/words.ts'
 import { terminalWidth } from '../../admin/output/terminal.ts'
 import { checkStates } from '../../admin/verb.ts'
-import { calledWord, isVerbWord } from '../../admin/verb-files.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { PRODUCT_DESCRIPTION, RELEASE } from '../../base/release.ts'
 import { terminalMessage, terminalText } from '../../base/written/terminal-text.ts'
+import { isVerbWord } from '../commands.ts'
 
 /** Exit code for a wrong command line, the same as that of the verbs (docs/tools/cli.md). */
 const USAGE = 2

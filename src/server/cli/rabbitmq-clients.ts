@@ -6,14 +6,13 @@ import { MqError } from '../../base/errors.ts'
 import type { ClientTls, Host } from '../../base/host.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { type ConnectOptions, clientTlsOf } from '../../client/connect.ts'
-import { QueueMover } from '../../modules/amqp/amqp091/migration/queue-mover.ts'
 
 const CONNECT_MS_MAX = 10_000
 const SILENCE_MS_MAX = 120_000
 
 /** The scheme of a URL decides about TLS. */
 export function rabbitmqClients(
-  { clock, net }: Host,
+  { net }: Host,
   signal: AbortSignal,
   securityOf: (side: Side) => Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>,
 ): RabbitmqLinks {
@@ -41,17 +40,10 @@ export function rabbitmqClients(
       })
       return { status: response.statusCode ?? 0, body: await buffer(response) }
     },
-    sourceHost({ hostname, port, protocol }, login, vhost) {
+    connect({ hostname, port, protocol }) {
       const isTls = protocol === 'amqps:'
       const to = endpointOf(`${hostname}:${port || (isTls ? 5671 : 5672)}`)
-      const network = isTls ? net.secured({ client: tlsOf('source') }) : net
-      return new QueueMover({
-        ...login,
-        vhost,
-        clock,
-        signal,
-        connect: () => network.connect(to, CONNECT_MS_MAX, signal),
-      })
+      return (isTls ? net.secured({ client: tlsOf('source') }) : net).connect(to, CONNECT_MS_MAX, signal)
     },
   }
 }

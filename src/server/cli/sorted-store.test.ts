@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { committedOnly } from '../../admin/messages/resend/restore.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { TEST_TOPIC, TestProducers } from '../../broker/test-kit/test-producers.ts'
 import { sortEarly } from '../../broker/test-kit/test-reclaim.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { setAside } from '../../store/copy/replaced-files.ts'
 import { deleteBelow } from '../../store/files/delete-below.ts'
 import { filesIn } from '../../store/files/file-folders.ts'
@@ -15,8 +15,8 @@ import { storeTool } from './store-commands.ts'
 const store = { commitLogFileBytes: 65536, consumeQueueFileBytes: 4000, index: undefined }
 
 /** A stopped broker with `a` to `f` in three sorted queues, and `g` in the log. */
-async function sorted(): Promise<BrokerFixture> {
-  const test = BrokerFixture.open({ store })
+async function sorted(): Promise<ModuleFixture> {
+  const test = ModuleFixture.open({ store })
   test.topic('t', 3)
   for (const [index, body] of [...'abcdef'].entries())
     await test.send({ topic: 't', queueId: index % 3, body })
@@ -26,7 +26,7 @@ async function sorted(): Promise<BrokerFixture> {
   return test
 }
 
-function setSegmentsAside({ disk }: BrokerFixture['host']): void {
+function setSegmentsAside({ disk }: ModuleFixture['host']): void {
   for (const dir of ['commitlog/segments', 'ternmq/segment-manifest'])
     setAside(disk, { rootDir: '/store', dir: `/store/${dir}`, target: `/store/ternmq/expired/${dir}` })
 }
@@ -73,7 +73,7 @@ describe('the sorted messages of a stopped broker', () => {
     const { clock, host } = await sorted()
     deleteBelow(host.disk, '/store/consumequeue')
     await clock.advanceUntilSettled(storeTool(host).rebuild('/store'), 60_000)
-    const test = BrokerFixture.open({ host, store })
+    const test = ModuleFixture.open({ host, store })
     assert.deepEqual([...(await test.bodies('t', 0)), ...(await test.bodies('t', 1))], [...'adgbe'])
   })
 
@@ -90,7 +90,7 @@ describe('the sorted messages of a stopped broker', () => {
   })
 
   it('are restored only if their transaction is committed', async () => {
-    const test = BrokerFixture.open({ store })
+    const test = ModuleFixture.open({ store })
     const producers = new TestProducers(test)
     test.topic(TEST_TOPIC, 1)
     await producers.sendOpen(2, 'first')
@@ -122,6 +122,6 @@ describe('the sorted messages of a stopped broker', () => {
     for (const name of filesIn(host.disk, '/store/commitlog'))
       host.disk.unlinkSync(`/store/commitlog/${name}`)
     assert.ok(hasMessageFiles(host.disk, { rootDir: '/store', commitLogDir: '/store/commitlog' }))
-    assert.throws(() => BrokerFixture.open({ host, store }), /has sorted messages/)
+    assert.throws(() => ModuleFixture.open({ host, store }), /has sorted messages/)
   })
 })

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Broker } from '../../broker/broker.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { endsAlike } from '../../cluster/master-slave/last-record.ts'
+import { rocketmqModel } from '../../modules/rocketmq/model/rocketmq-model.ts'
 import { TestGateway } from '../../modules/rocketmq/remoting/test-kit/test-gateway.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
@@ -12,7 +13,7 @@ import { StoreInspector } from '../../store/store-inspector.ts'
 import { setAsideMessages } from './set-aside.ts'
 
 /** Returns a broker whose log has only one batch. */
-async function withBatch(test = BrokerFixture.open()): Promise<BrokerFixture> {
+async function withBatch(test = ModuleFixture.open()): Promise<ModuleFixture> {
   test.broker.topics.put(
     topicConfig('T', { writeQueueNums: 1, attributes: new Map([['queue.type', 'BatchCQ']]) }),
   )
@@ -21,7 +22,7 @@ async function withBatch(test = BrokerFixture.open()): Promise<BrokerFixture> {
     properties: new Map([['UNIQ_KEY', id]]),
   }))
   const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
-  await test.broker.sends.sendBatch(messages, { topic: 'T', peer }, undefined)
+  await test.broker.feature(rocketmqModel).sends.sendBatch(messages, { topic: 'T', peer }, undefined)
   await test.clock.settle()
   return test
 }

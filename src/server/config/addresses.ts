@@ -5,12 +5,7 @@ import type { Endpoint, Host, Logger } from '../../base/host.ts'
 import { endpointOf, endpointText, isLoopback, isWildcard } from '../../base/written/address.ts'
 import type { Advertised } from '../../cluster/process-parts.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
-import {
-  bindSettingOf,
-  hasMainPort,
-  listenerValues,
-  type Protocol,
-} from '../../modules/contract/protocol.ts'
+import { bindSettingOf, hasMainPort, listenerValues, type Protocol } from '../../modules/contract/protocol.ts'
 import { protocols } from '../protocols.ts'
 import { type Config, type SettingName, settingOf } from './settings.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
 import { brokerSettingsOf } from './broker-config.ts'
@@ -25,7 +25,7 @@ describe('brokerSettingsOf', () => {
     it(`stores a waiting timer message once with ${JSON.stringify(flags)}`, async () => {
       const timerRollWindowSec = rollWindowSec(flags)
       assert.equal(timerRollWindowSec, 2400)
-      const test = BrokerFixture.open({ settings: { timerRollWindowSec } })
+      const test = ModuleFixture.open({ settings: { timerRollWindowSec } })
       test.topic('orders', 1)
       test.put({ topic: 'orders', body: 'm', properties: { TIMER_DELAY_SEC: '600' } })
       await test.clock.advance(10_000)

@@ -145,7 +145,7 @@ export function followConfig(config: LiveConfig, broker: Broker): void {
   }
   config.onChange = (name) => {
     if (name === 'brokerPermission') broker.topics.notifyPermissionChanged()
-    if (name === 'quotas') broker.setQuotas(config.values.quotas)
+    if (name === 'quotas') broker.quotas.setRules(config.values.quotas)
   }
   config.onChange('quotas')
   addQuotaSection(config, broker)

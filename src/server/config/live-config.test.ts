@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { RELEASE_0_2 } from '../../base/release.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import { followConfig } from './broker-config.ts'
 import { readConfig } from './config.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
@@ -146,7 +146,7 @@ describe('R24: an unknown key of a change', () => {
 
 describe('a pull quota for a client', () => {
   it('is stored only at its feature level', (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     const { features } = test.broker.store
     const { live } = liveConfig(t)

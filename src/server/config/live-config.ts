@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/host.ts'
 import type { Role } from '../../cluster/cluster-config.ts'
+import type { Module } from '../../modules/contract/module.ts'
 import type { Protocol, SettingTable } from '../../modules/contract/protocol.ts'
 import { type DataVersion, nextDataVersion } from '../../protocol/model/data-version.ts'
 import {
@@ -11,7 +12,8 @@ import {
   unusedIn,
   withUnused,
 } from '../../protocol/model/unused-settings.ts'
-import { protocols } from '../protocols.ts'
+import { modules } from '../modules.ts'
+import { protocolsOf } from '../protocols.ts'
 import type { SettingSource } from './config.ts'
 import { refuseForeign, refuseMisspelt } from './foreign-settings.ts'
 import { SETTINGS_FILE } from './server-files.ts'
@@ -28,6 +30,7 @@ const BLACK_LIST = ['configBlackList', 'brokerConfigPath', 'rocketmqHome']
  */
 export class LiveConfig {
   readonly values: Config
+  readonly modules: readonly Module[]
   readonly protocols: readonly Protocol[]
   /** The settings of the server and of `protocols`. */
   readonly table: SettingTable
@@ -55,7 +58,7 @@ export class LiveConfig {
   constructor(parts: {
     config: Config
     /** Default: the built-in ones. */
-    protocols?: readonly Protocol[]
+    modules?: readonly Module[]
     sources: ReadonlyMap<SettingName, SettingSource>
     disk: Disk
     clock: Clock
@@ -69,7 +72,8 @@ export class LiveConfig {
     role?: BrokerRole | undefined
   }) {
     this.values = { ...parts.config }
-    this.protocols = parts.protocols ?? protocols
+    this.modules = parts.modules ?? modules
+    this.protocols = protocolsOf(this.modules)
     this.table = settingsWith(this.protocols)
     this.sources = parts.sources
     this.#disk = parts.disk

@@ -1,9 +1,10 @@
 import type { Host, Logger } from '../../base/host.ts'
 import { ODD_PATH_USED } from '../../base/written/odd-text.ts'
-import type { Protocol } from '../../modules/contract/protocol.ts'
+import type { Module } from '../../modules/contract/module.ts'
 import { checkMetricsTarget } from '../../monitoring/metrics-settings.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
-import { protocols as builtIn } from '../protocols.ts'
+import { modules as builtIn } from '../modules.ts'
+import { protocolsOf } from '../protocols.ts'
 import { checkBindAddress, openPortsOf, warnOfOpenProxyRange } from './addresses.ts'
 import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.ts'
 import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
@@ -24,7 +25,7 @@ export interface CommandLine {
   /** Settings by name. */
   readonly flags: Readonly<Record<string, string>>
   /** Protocols besides the built-in ones. Default: none. */
-  readonly moreProtocols?: readonly Protocol[] | undefined
+  readonly moreModules?: readonly Module[] | undefined
   /** The file of `-c`. */
   readonly file: string | undefined
   /** Keys of that file that count as not given. Default: none. */
@@ -70,7 +71,8 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     ...Object.fromEntries(kept),
     ...formerNullFolders(disk, written.empty),
   }
-  const protocols = [...builtIn, ...(line.moreProtocols ?? [])]
+  const modules = [...builtIn, ...(line.moreModules ?? [])]
+  const protocols = protocolsOf(modules)
   const table = settingsWith(protocols)
   const given: GivenSettings = {
     table,
@@ -115,7 +117,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
       { bindAddress, autoCreateTopicEnable: mayCreate, acceptOddPaths },
       identity,
     ),
-    protocols,
+    modules,
     sources,
     disk,
     clock,

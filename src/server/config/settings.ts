@@ -27,6 +27,7 @@ import { trendSettings } from '../../monitoring/trends/trend-settings.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { addressRanges, securitySettings } from '../../security/security-settings.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
+import type { BuiltInProtocol } from '../protocols.ts'
 import { protocols } from '../protocols.ts'
 import { protocolChoice } from './protocol-choice.ts'
 import { tierSettings } from './tier-settings.ts'
@@ -637,12 +638,16 @@ export const settings = {
   ),
 }
 
-/** The intersection of the settings of several protocols. */
-type SettingsOf<List> = List extends readonly [{ readonly settings: infer First }, ...infer Rest]
-  ? First & SettingsOf<Rest>
-  : unknown
+/** The intersection of the settings of a union of protocols. */
+type SettingsOf<Each> = (
+  Each extends { readonly settings: infer Table }
+    ? (table: Table) => void
+    : never
+) extends (table: infer All) => void
+  ? All
+  : never
 
-type Settings = typeof settings & SettingsOf<typeof protocols>
+type Settings = typeof settings & SettingsOf<BuiltInProtocol>
 
 export type SettingName = keyof Settings
 

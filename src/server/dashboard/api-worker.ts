@@ -9,6 +9,7 @@ import { type AnswerParts, answer } from '../../dashboard/api/answer.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
 import { Refusal } from '../../dashboard/refusal.ts'
 import { DIALECTS } from '../dialects.ts'
+import { api, offeredTools } from '../offers.ts'
 import { schemasOf } from '../schemas.ts'
 import { CallerClients } from './caller-clients.ts'
 import type { FromWorker, ToWorker, WorkerStart } from './worker-messages.ts'
@@ -55,12 +56,13 @@ async function serve({ id, request, access }: ToWorker & { type: 'call' }): Prom
         reach,
         schemas,
         dialects: DIALECTS,
+        modules: offeredTools,
         user: caller.credentials?.accessKey,
       }),
     )
   }
   calls.set(id, open)
-  await answer(request, replyOf(id, open), { clock, signal, run, version })
+  await answer(request, replyOf(id, open), { api, clock, signal, run, version })
   calls.delete(id)
   post({ id, type: 'done' })
 }

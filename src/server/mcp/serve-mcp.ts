@@ -4,6 +4,7 @@ import { RELEASE } from '../../base/release.ts'
 import { ToolServer } from '../../mcp/tool-server.ts'
 import { runRemote } from '../dashboard/remote-process.ts'
 import { DIALECTS } from '../dialects.ts'
+import { offeredTools, offers } from '../offers.ts'
 import type { McpSettings } from './mcp-settings.ts'
 import { serveHttp } from './serve-http.ts'
 import type { Serving } from './serving.ts'
@@ -19,7 +20,15 @@ export function serveMcp(settings: McpSettings, interrupt: AbortSignal): Promise
     // each connection of each running `doctor` listens
     setMaxListeners(0, signal)
     const reach = reachWith(host, signal)
-    const tools = new ToolServer({ host, reach, allowsChanges, dialects: DIALECTS, version: RELEASE.version })
+    const tools = new ToolServer({
+      host,
+      reach,
+      allowsChanges,
+      dialects: DIALECTS,
+      offers,
+      modules: offeredTools,
+      version: RELEASE.version,
+    })
     const serving: Serving = { host, signal, tools, use }
     return http ? serveHttp(serving, http, settings) : serveStandardStreams(serving, settings)
   })

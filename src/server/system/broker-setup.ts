@@ -1,8 +1,8 @@
 import type { Host } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
-import type { Alerting } from '../../broker/tables/alerts/alerting.ts'
-import type { FeatureFactory } from '../../broker/broker.ts'
 import type { Trends } from '../../broker/admin/reports/trends.ts'
+import type { FeatureFactory } from '../../broker/broker.ts'
+import type { Alerting } from '../../broker/tables/alerts/alerting.ts'
 import type { BrokerSetup } from '../../cluster/process-parts.ts'
 import type { Auth } from '../../security/auth.ts'
 import { advertisedOf, haAddressOf } from '../config/addresses.ts'
@@ -26,7 +26,7 @@ interface Parts {
   readonly trends: Trends | undefined
   /** Undefined without a bucket. */
   readonly tier: FeatureFactory | undefined
-  /** See `Broker`. */
+  /** See `Monitors`. */
   readonly tlsWarning: () => string
   readonly onJoined?: () => void
 }
@@ -48,9 +48,10 @@ export function brokerSetupOf({
   const { values } = config
   const history = { wasAccepted: false }
   return {
-    features: [...config.protocols.flatMap(({ features = [] }) => features), ...(tier ? [tier] : [])],
+    features: [...config.modules.flatMap(({ features }) => features), ...(tier ? [tier] : [])],
+    monitors: { alerting, trends, tlsWarning },
     hasBucket: tier !== undefined,
-    files: catalogueOf(config.protocols),
+    files: catalogueOf(config.modules),
     advertised: (port) => advertisedOf(host, values, port),
     storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),
     brokerSettings: (advertised) => brokerSettingsOf(values, advertised, config.sources),
@@ -63,9 +64,6 @@ export function brokerSetupOf({
       haServerAddr: endpointText(haAddressOf(values, settings)),
     }),
     opened: (broker) => {
-      broker.alerting = alerting
-      broker.trends = trends
-      broker.tlsWarning = tlsWarning
       noteBrokerName(host, values.storePathRootDir, values.brokerName)
       followConfig(config, broker)
       auth.opened(broker)

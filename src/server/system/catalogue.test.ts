@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import { StoreFile } from '../../base/store-file.ts'
-import { protocols } from '../protocols.ts'
+import { modules } from '../modules.ts'
 import { catalogueOf } from './catalogue.ts'
 
-const catalogue = catalogueOf(protocols)
+const catalogue = catalogueOf(modules)
 
 const ABOUT_LOG = 'positions queues queue-ends queue-file-size log-folders settled-damage unsaved sync-failed'
 
@@ -14,7 +14,7 @@ function own(names: string): string[] {
 }
 
 function withFile(file: StoreFile): FileCatalogue {
-  return catalogueOf([...protocols, { features: [{ name: 'test', files: [file], create: () => ({}) }] }])
+  return catalogueOf([...modules, { features: [{ name: 'test', files: [file], create: () => ({}) }] }])
 }
 
 describe('the catalogue of store files', () => {

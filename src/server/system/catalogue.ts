@@ -2,7 +2,7 @@ import { backupFiles } from '../../backup/backup-files.ts'
 import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { brokerFiles } from '../../broker/broker-files.ts'
 import { clusterFiles } from '../../cluster/cluster-files.ts'
-import type { Protocol } from '../../modules/contract/protocol.ts'
+import type { Module } from '../../modules/contract/module.ts'
 import { nameServerFiles } from '../../nameserver/name-server-files.ts'
 import { replicationFiles } from '../../replication/replication-files.ts'
 import { securityFiles } from '../../security/security-files.ts'
@@ -10,10 +10,10 @@ import { storeFiles } from '../../store/store-files.ts'
 import { serverFiles } from '../config/server-files.ts'
 
 /** All files of a store. The lists are imported here, so that no fate depends on which code has been loaded. */
-export function catalogueOf(protocols: readonly Pick<Protocol, 'features'>[]): FileCatalogue {
+export function catalogueOf(modules: readonly Pick<Module, 'features'>[]): FileCatalogue {
   return new FileCatalogue([
     ...[storeFiles, replicationFiles, brokerFiles, clusterFiles].flat(),
     ...[nameServerFiles, securityFiles, backupFiles, serverFiles].flat(),
-    ...protocols.flatMap(({ features = [] }) => features).flatMap(({ files = [] }) => files),
+    ...modules.flatMap(({ features }) => features).flatMap(({ files = [] }) => files),
   ])
 }

@@ -4,9 +4,9 @@ import type { Broker } from '../../broker/broker.ts'
 import { PeerTrust } from '../../cluster/catalogue/peer-trust.ts'
 import { Listeners } from '../../modules/contract/listeners.ts'
 import type { Management } from '../../modules/contract/management.ts'
-import { plainAclHandlers } from '../../security/requests/plain-acl-admin.ts'
 import { START_ID_INFO } from '../../protocol/body/cluster-info.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { plainAclHandlers } from '../../security/requests/plain-acl-admin.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
 import { namesOf, settingOf } from '../config/settings.ts'
 import { ClientSockets } from './client-sockets.ts'
@@ -54,6 +54,7 @@ function managementOf(
     accounts: auth.accounts,
     hostAccounts: auth.hostAccounts,
     usage: realUsage,
+    requests: config.modules.flatMap(({ requests }) => requests ?? []),
     leaders: histories.leaders,
     originKey: auth.originKey,
     showsSetting: (name) => config.isShown(name),

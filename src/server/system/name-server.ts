@@ -2,6 +2,7 @@ import { AccessControl } from '../../access/access-control.ts'
 import type { Host } from '../../base/host.ts'
 import { Sources } from '../../modules/rocketmq/remoting/guard/sources.ts'
 import { NamesrvGateway } from '../../modules/rocketmq/remoting/namesrv-gateway.ts'
+import { RequestTable } from '../../modules/rocketmq/remoting/requests.ts'
 import { KV_FILE } from '../../nameserver/kv-config.ts'
 import { NAMESRV_SETTINGS_FILE, NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
@@ -54,6 +55,7 @@ export function makeNamesrvGateway({
   })
   const guard = {
     access,
+    requests: new RequestTable(config.modules.flatMap(({ requests }) => requests?.calls ?? [])),
     sources: new Sources(auth.originKey),
     showsSetting: (name: string): boolean => config.isShown(name),
   }

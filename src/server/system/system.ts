@@ -1,4 +1,3 @@
-import { hasDeviceFiles } from '../../modules/mqtt/model/devices/device-settings.ts'
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
@@ -237,8 +236,11 @@ export class System {
 
   /** Whether `reload` has files to read. */
   get canReload(): boolean {
+    const { protocols, values } = this.#options.config
     return (
-      this.#tls.hasFiles || this.#auth?.plainAcl !== undefined || hasDeviceFiles(this.#options.config.values)
+      this.#tls.hasFiles ||
+      this.#auth?.plainAcl !== undefined ||
+      protocols.some((each) => each.hasFiles?.(values))
     )
   }
 
@@ -369,7 +371,7 @@ export class System {
     this.#storeDisk = disk
     // nothing is changed in the store of a newer version
     checkStoreFormat(host, rootDir)
-    runToEnd(mendStateFiles({ ...host, disk }, rootDir, catalogueOf(config.protocols)))
+    runToEnd(mendStateFiles({ ...host, disk }, rootDir, catalogueOf(config.modules)))
     config.useDisk(disk)
     this.#options = { ...this.#options, host: { ...host, disk } }
   }

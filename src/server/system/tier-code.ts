@@ -7,11 +7,11 @@ import type { LiveConfig } from '../config/live-config.ts'
 import { bucketSettingsOf } from '../config/tier-settings.ts'
 import { catalogueOf } from './catalogue.ts'
 
-export function tierFeatureOf(host: Host, { protocols, values }: LiveConfig): FeatureFactory {
+export function tierFeatureOf(host: Host, { modules, values }: LiveConfig): FeatureFactory {
   const open = host.openBucket ?? realBuckets(process.env)
   return tierFeature({
     open: (folder) => open(bucketSettingsOf(values), folder),
-    catalogue: catalogueOf(protocols),
+    catalogue: catalogueOf(modules),
     settings: {
       intervalMs: values.tieredStoreUploadIntervalMs,
       deleteDelayMs: values.tieredStoreDeleteDelayMs,

@@ -4,12 +4,8 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogRewriter } from '../commit-log/log-rewriter.ts'
 import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { AppendPipeline } from './append-pipeline.ts'
-
-/** What a store, or the majority of a Raft group, can still write on full disks. See `MessageStore`. */
-export interface SpaceLeft {
-  readonly hasSomeSpace: boolean
-  readonly hasSpareSpace: boolean
-}
+import type { AppendPriority, OwnSpace, SpaceLeft } from './append-priority.ts'
+import { spaceRuleOf } from './append-priority.ts'
 
 /**
  * Decides whether the store accepts messages. It does not when it is closed, while a disk is full,
@@ -26,6 +22,7 @@ export class Intake {
   readonly #fullDisk: () => string | undefined
   readonly #fenced: () => string | undefined
   readonly #onRefusal: () => void
+  readonly #space: OwnSpace
   #isClosed = false
   #isRewriting = false
   #reason: string | undefined
@@ -40,7 +37,9 @@ export class Intake {
     fullDisk: () => string | undefined
     fenced: () => string | undefined
     onRefusal: () => void
+    space: OwnSpace
   }) {
+    this.#space = parts.space
     this.#logger = parts.logger
     this.#log = parts.log
     this.#pipeline = parts.pipeline
@@ -85,13 +84,14 @@ export class Intake {
     }
   }
 
-  /** Runs appends that a Raft group does not refuse while a majority has this space. */
-  despiteFullGroup<Result>(needed: keyof SpaceLeft, append: () => Result): Result {
+  /** Runs appends that full disks refuse only if they lack the space of this priority, here or in a Raft group. */
+  withPriority<Result>(priority: AppendPriority, append: () => Result): Result {
     const pipeline = this.#pipeline
     const { groupRefusal } = pipeline
-    if (this.groupSpace?.[needed]) pipeline.groupRefusal = undefined
+    const { group, own } = spaceRuleOf(priority)
+    if (group && this.groupSpace?.[group]) pipeline.groupRefusal = undefined
     try {
-      return append()
+      return own(this.#space) ? this.despiteFullDisk(append) : append()
     } finally {
       pipeline.groupRefusal = groupRefusal
     }

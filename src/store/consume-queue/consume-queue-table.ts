@@ -64,7 +64,10 @@ export class ConsumeQueueTable {
     this.reads = reads
     this.writes = new QueueWrites({ disk, folders, reads, beforeDirSync: () => this.#finishDeletions() })
     this.removal = new QueueRemoval({
-      ...{ disk, handles, log, folders },
+      disk,
+      handles,
+      log,
+      folders,
       queues: {
         isOpen: (topic, queueId) => this.#topics.get(topic)?.queues[queueId]?.isOpen === true,
         opened: (topic, queueId) => this.queue(this.topic(topic), queueId),

@@ -73,10 +73,9 @@ export class StoreStart {
   }
 
   *recover(lostLog: LostLog | undefined, features: GroupFeatures = FIRST_LEVEL): Steps<RecoveryReport> {
-    const { abort, checkpointer, host, index, log, pipeline, queues, settings, tagsCode } = this.#parts
+    const { abort, checkpointer, host, log, pipeline, queues, settings } = this.#parts
     const { disk, clock, log: logger } = host
     const { endsAt, rootDir } = settings
-    const { inventory } = checkpointer
     queues.hasBatches = hasBatchMark(disk, rootDir, features.used)
     // the end of the log is checked and removed as after a crash
     const wasCleanStop = !abort.isThere && endsAt === undefined
@@ -97,23 +96,28 @@ export class StoreStart {
     yield
     const shortQueues: ConsumeQueue[] = []
     const report = yield* recover({
-      ...{ disk, clock, logger, log, queues, index, tagsCode },
-      ...{ wasCleanStop, wasSynced, mayBeTorn, positions, areQueuesMissing, endsAt, missingEnd },
+      ...this.#parts,
+      disk,
+      clock,
+      logger,
+      wasCleanStop,
+      wasSynced,
+      mayBeTorn,
+      positions,
+      areQueuesMissing,
+      endsAt,
+      missingEnd,
       arePositionsOld: checkpointer.queueEnds.reaches(checkpointer.notedOffset),
       notedEnd: noted?.dispatched ?? 0,
-      damage: this.#parts.damage,
-      deletedTopics: inventory.deletedTopics,
+      deletedTopics: checkpointer.inventory.deletedTopics,
       mark: checkpointer.mark,
-      onMark: this.#parts.onMark,
       copy: this.#parts.unsaved,
       cutDir: CUT_FOLDER.pathIn(rootDir),
       isRebuild: settings.isRebuild ?? false,
       committedEnd: settings.committedEnd,
       misplaced: settings.misplaced ?? NONE_MISPLACED,
       onDisputed: (record) => this.#awaitRepair(record),
-      settle: (places) => {
-        if (places.length > 0) SETTLED_DAMAGE_FILE.in(disk, rootDir).replaceSync(places)
-      },
+      settle: (places) => places.length > 0 && SETTLED_DAMAGE_FILE.in(disk, rootDir).replaceSync(places),
       confirm: (end, last) => {
         pipeline.confirmedEnd = end
         pipeline.confirmedMs = last.storeMs
@@ -285,7 +289,12 @@ export class StoreStart {
       if (this.isFetching)
         loadReplicaLog(
           {
-            ...{ disk: host.disk, settings, files: log.files, holes, damage, missingEnd },
+            disk: host.disk,
+            settings,
+            files: log.files,
+            holes,
+            damage,
+            missingEnd,
             deletesForSpace: deletesForSpace(settings.retention, features),
           },
           noted,

@@ -3,6 +3,7 @@ import type { DiskSpace, Host, Timer } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import type { StoreOwner } from '../store-owner.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
 import { planEarlySort } from './early-sort-plan.ts'
 import type { Keeper } from './keeper.ts'
@@ -38,20 +39,8 @@ const SORT_SPACE_FACTOR = 1.5
 const LARGE_FILE_TEXT =
   'One log file does not fit, so no retention can free space. Add space, or begin a new store with a smaller mappedFileSizeCommitLog'
 
-/** Finds out what fills the disk. The broker implements it. */
-export interface HolderSurvey {
-  /** Sentences that any client may see. Empty before the first `update`. */
-  readonly advice: string
-  /** @throws the disk's error */
-  update(): Promise<void>
-}
-
 interface Parts extends ReclaimerParts {
-  readonly store: ReclaimedStore &
-    TimedStore & {
-      waitingFrom(minOffset: number, isForced: boolean): Promise<number>
-      readonly holders: HolderSurvey | undefined
-    }
+  readonly store: ReclaimedStore & TimedStore & { readonly owner: StoreOwner }
   /** Ends the newest log file, unless the log cannot be written. */
   readonly endFile: () => void
   readonly recordAges: RecordAges
@@ -136,7 +125,10 @@ export class Retention {
   /** What an operator can do about a full disk, to be added to its refusal. */
   get advice(): string {
     if (this.#isFileTooLarge) return `. ${LARGE_FILE_TEXT}`
-    const { holders, tier } = this.#parts.store
+    const {
+      owner: { holders },
+      tier,
+    } = this.#parts.store
     if (tier?.problem) return `. Its messages cannot be uploaded: ${tier.problem}`
     const waiting = tier ? '. Uploads to the bucket free space: see ternmq doctor' : ''
     return waiting + (holders?.advice ? `. ${holders.advice}` : '')
@@ -286,7 +278,7 @@ export class Retention {
   }
 
   async #findHolders(): Promise<void> {
-    await this.#parts.store.holders?.update().catch((error) => {
+    await this.#parts.store.owner.holders?.update().catch((error) => {
       if (!this.#isStopped)
         this.#host.log.warn({ error: messageOf(error) }, 'could not find out what fills the disk')
     })
@@ -503,7 +495,7 @@ export class Retention {
   async #withoutWaiting(ends: readonly number[], isForced: boolean): Promise<number[]> {
     const last = ends.at(-1)
     if (last === undefined) return []
-    const waitingFrom = await this.#parts.store.waitingFrom(last, isForced)
+    const waitingFrom = (await this.#parts.store.owner.waitingFrom?.(last, isForced)) ?? last
     for (const free = ends.filter((end) => end <= waitingFrom); free.length > 0; free.pop()) {
       try {
         this.#parts.beforeDeletion(free.at(-1) ?? 0)

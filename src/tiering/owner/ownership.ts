@@ -93,7 +93,7 @@ export class Ownership {
     const own = { id: this.#id }
     // the next leader must know this owner. A leader without its majority gets no further
     if (claim.owners.length === 0) this.#set(this.#withOwn(claim))
-    if (!(await broker.keeper.whenSettled()))
+    if (!(await broker.retention.keeper.whenSettled()))
       throw new MqError('busy', 'the group has not confirmed this broker as the owner of the bucket')
     const storeId = last?.manifest.storeId ?? claim.storeId
     this.#seat.change({ storeId, folderId: this.#seat.folderId })

@@ -7,8 +7,8 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { brokerFiles } from '../../broker/broker-files.ts'
-import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import type { TierStatus } from '../../broker/tables/tier/tier-status.ts'
+import { ModuleFixture } from '../../modules/test-kit/module-fixture.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { storeFiles } from '../../store/store-files.ts'
 import type { RetentionSettings, StoreSettings } from '../../store/store-settings.ts'
@@ -20,7 +20,7 @@ import { MemberKeys } from '../format/member-keys.ts'
 import { manifestKeyOf, type Published, type SnapshotBase } from '../format/tier-manifest.ts'
 
 interface Options
-  extends Pick<NonNullable<Parameters<typeof BrokerFixture.open>[0]>, 'features' | 'settings'> {
+  extends Pick<NonNullable<Parameters<typeof ModuleFixture.open>[0]>, 'features' | 'settings'> {
   readonly capacityBytes?: number
   readonly store?: Partial<StoreSettings>
   readonly retention?: Partial<RetentionSettings>
@@ -36,7 +36,7 @@ interface World {
 
 /** A broker with a bucket in memory. By default, each complete log file leaves its disk at once. */
 export class TestTier {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly broker: Broker
   readonly store: MessageStore
   readonly disk: FaultyDisk
@@ -67,7 +67,7 @@ export class TestTier {
         ...options.tier,
       },
     })
-    this.test = BrokerFixture.open({
+    this.test = ModuleFixture.open({
       host: { ...testHost(this.disk, clock, { ...silentLog, warn: note, error: note }), random },
       features: [...(options.features ?? []), tier],
       settings: { ...options.settings },

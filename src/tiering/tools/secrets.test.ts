@@ -4,6 +4,7 @@ import { TestMachine } from '../../backup/test-kit/test-backups.ts'
 import { replaceFileSync } from '../../base/atomic-file.ts'
 import { MemoryObjects } from '../../base/host/simulated/memory-bucket.ts'
 import type { Disk } from '../../base/host.ts'
+import { mqttModel } from '../../modules/mqtt/model/mqtt-model.ts'
 import { readDocument } from '../format/manifest-log.ts'
 import { manifestKeyOf } from '../format/tier-manifest.ts'
 import { TestTier } from '../test-kit/test-tier.ts'
@@ -23,13 +24,14 @@ async function withDevices(): Promise<TestTier> {
   putKey(tier.disk, '/store/auth')
   for (const name of NAMES) {
     tier = await tier.restart()
-    await tier.broker.devices.passwords.change(name, () => hashOf(name))
+    await tier.broker.feature(mqttModel).devices.passwords.change(name, () => hashOf(name))
     await tier.clock.advance(35_000)
   }
   return tier
 }
 
-const hashesOf = ({ broker }: TestTier) => NAMES.map((name) => broker.devices.passwords.get(name))
+const hashesOf = ({ broker }: TestTier) =>
+  NAMES.map((name) => broker.feature(mqttModel).devices.passwords.get(name))
 const checkHidden = ({ objects }: MemoryObjects) =>
   assert.ok(!Buffer.concat([...objects.values()]).includes('DIGEST'))
 
@@ -45,7 +47,8 @@ describe('password hashes', () => {
     await tier.clock.advance(35_000)
     assert.equal(await formatIn(tier), 1)
     tier.disk.unlinkSync('/store/auth/secret.key')
-    for (const name of NAMES) await tier.broker.devices.passwords.change(name, () => hashOf(name))
+    for (const name of NAMES)
+      await tier.broker.feature(mqttModel).devices.passwords.change(name, () => hashOf(name))
     await tier.checkSwept()
     await tier.offload()
     assert.deepEqual([await formatIn(tier), tier.problems], [2, []])
@@ -66,7 +69,7 @@ describe('password hashes', () => {
     await keyless.restore({ leavesUsers: true })
     const next = await keyless.start()
     assert.deepEqual(
-      [hashesOf(next), next.broker.devices.passwords.isInForce, next.problems],
+      [hashesOf(next), next.broker.feature(mqttModel).devices.passwords.isInForce, next.problems],
       [['lost', 'lost'], true, []],
     )
   })

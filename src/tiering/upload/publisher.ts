@@ -72,7 +72,12 @@ export class Publisher {
     this.#parts = parts
     this.#writer = writer
     this.#uploads = new SegmentUploads(
-      { disk: host.disk, segments: store.segments, writer, rules: () => tierRulesOf(broker) },
+      {
+        disk: host.disk,
+        segments: store.segments,
+        writer,
+        rules: () => tierRulesOf({ ...broker, sizes: broker.retention.sizes }),
+      },
       claimed.base?.copies ?? {},
     )
     this.#standIns = new StandIns(broker, this.#uploads)
@@ -211,7 +216,8 @@ export class Publisher {
   }
 
   #historyTest(): (segment: Segment) => boolean {
-    const { keeper, store } = this.#parts.broker
+    const { store } = this.#parts.broker
+    const { keeper } = this.#parts.broker.retention
     let rules: ReturnType<typeof keeper.rules> | undefined
     return (segment) => {
       if (segment.isSuccessor || segment.object !== undefined) return true

@@ -5,7 +5,9 @@ import type { Broker } from '../../broker/broker.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 
 /** The first offsets that queues have in the log, unless a run ends there. A restored log does not show them. */
-export async function queueStartsOf({ sizes, store }: Broker): Promise<QueueStart[]> {
+export async function queueStartsOf(broker: Broker): Promise<QueueStart[]> {
+  const { store } = broker
+  const { sizes } = broker.retention
   const { clock, log, queues, segments } = store
   const starts: QueueStart[] = []
   if (log.minOffset === 0) return starts

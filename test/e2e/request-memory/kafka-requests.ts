@@ -4,9 +4,9 @@ import type { AnyApi } from '#ternmq/modules/kafka/gateway/codec/api.ts'
 import { ErrorCode } from '#ternmq/modules/kafka/gateway/codec/error-code.ts'
 import { ITEMS_MAX, WireReader } from '#ternmq/modules/kafka/gateway/codec/wire-reader.ts'
 import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
+import { DescribeConfigs } from '#ternmq/modules/kafka/gateway/topics/describe-configs.ts'
 import { batchAround, batchOf, produceOf } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
 import { requestFrame } from '#ternmq/modules/kafka/test-kit/test-client.ts'
-import { DescribeConfigs } from '#ternmq/modules/kafka/gateway/topics/describe-configs.ts'
 import { exchange, type MeasuredBroker, MIB, type Requests } from './measured-broker.ts'
 
 export const KAFKA_REQUESTS: Requests = {

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import type { Endpoint } from '#ternmq/base/host.ts'
-import { requestFrame } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
+import { requestFrame } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { FREE_PORTS, ServerProcess } from '../../harness/server-process.ts'
 import { type TestEnd, testFolder } from '../../harness/test-end.ts'
 

@@ -4,10 +4,10 @@ import { OffsetCommit } from '#ternmq/modules/kafka/gateway/groups/offset-commit
 import { OffsetFetch } from '#ternmq/modules/kafka/gateway/groups/offset-fetch.ts'
 import { PRODUCE } from '#ternmq/modules/kafka/gateway/produce/produce-api.ts'
 import { SaslAuthenticate, SaslHandshake } from '#ternmq/modules/kafka/gateway/sasl/sasl-api.ts'
+import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 import { batchOf, produceOf } from '#ternmq/modules/kafka/test-kit/test-batches.ts'
 import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
-import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
 import { CLOSED, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
 
 export const kafka: Driver = {

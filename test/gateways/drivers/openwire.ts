@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
+import type { Destination } from '#ternmq/modules/amqp/model/jms-message/destination.ts'
 import { DESTINATION_INFO, MESSAGE_PULL, REMOVE_INFO } from '#ternmq/modules/amqp/openwire/codec/commands.ts'
 import { TestOpenWireClient } from '#ternmq/modules/amqp/openwire/test-kit/test-client.ts'
-import type { Destination } from '#ternmq/modules/amqp/model/jms-message/destination.ts'
 import { CLOSED, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts'
 
 const DELAYED = 'delayed'

@@ -57,11 +57,9 @@ function sortedDifferenceOf(brokers: readonly Broker[], from: number): string | 
 }
 
 /** Describes the records from a range of the log that each replica must have, however far it has sorted or compacted. */
-function* liveRecords(
-  { policies, queues, obsolete, store, views }: Broker,
-  topic: string,
-  { end, from }: Range,
-): Generator<string> {
+function* liveRecords(broker: Broker, topic: string, { end, from }: Range): Generator<string> {
+  const { policies, queues, store, views } = broker
+  const { obsolete } = broker.retention
   if (!store.queues.has(topic) || policies.of(topic).isCompacted) return
   // each replica frees the obsolete records of a state topic at its own time
   const neededFrom = obsolete.source?.topic === topic ? obsolete.source.neededFrom() : 0

@@ -6,7 +6,12 @@ import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { ClientType, Code, type Message } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
 import { timeOf } from '#ternmq/modules/rocketmq/grpc/codec/times.ts'
-import { assertStatus, bodiesOf, message, receiveRequest } from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
+import {
+  assertStatus,
+  bodiesOf,
+  message,
+  receiveRequest,
+} from '#ternmq/modules/rocketmq/grpc/test-kit/test-grpc.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { silentLog } from '#ternmq/store/test-kit/test-store.ts'
 import { flags } from '../cluster/server-flags.ts'

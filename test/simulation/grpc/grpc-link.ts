@@ -3,7 +3,11 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Host } from '#ternmq/base/host.ts'
 import { type Codec, type Draft, decode, encodeFramed } from '#ternmq/modules/rocketmq/grpc/codec/codec.ts'
 import { Code, type Settings } from '#ternmq/modules/rocketmq/grpc/codec/generated/definition.ts'
-import { methods, SERVICE, type TelemetryCommand } from '#ternmq/modules/rocketmq/grpc/codec/generated/service.ts'
+import {
+  methods,
+  SERVICE,
+  type TelemetryCommand,
+} from '#ternmq/modules/rocketmq/grpc/codec/generated/service.ts'
 // a server loads it on demand, which would take real time
 import '#ternmq/modules/rocketmq/grpc/gateway-code.ts'
 import type { MethodName, RequestOf } from '#ternmq/modules/rocketmq/grpc/methods.ts'

@@ -8,6 +8,10 @@ import { OffsetFetch } from '#ternmq/modules/kafka/gateway/groups/offset-fetch.t
 import { SaslAuthenticate, SaslHandshake } from '#ternmq/modules/kafka/gateway/sasl/sasl-api.ts'
 import { AlterShareGroupOffsets } from '#ternmq/modules/kafka/gateway/share/offset-api.ts'
 import { AckType, ShareAcknowledge, ShareFetch } from '#ternmq/modules/kafka/gateway/share/share-api.ts'
+import { IncrementalAlterConfigs } from '#ternmq/modules/kafka/gateway/topics/alter-configs.ts'
+import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
+import { DeleteRecords } from '#ternmq/modules/kafka/gateway/topics/delete-records.ts'
+import { ResourceType } from '#ternmq/modules/kafka/gateway/topics/describe-configs.ts'
 import { TestKafkaClient } from '#ternmq/modules/kafka/test-kit/test-client.ts'
 import { fetchedBatches, fetchOf, partitionsOf } from '#ternmq/modules/kafka/test-kit/test-fetches.ts'
 import {
@@ -16,10 +20,6 @@ import {
   firstCodeOf,
   TestProducer,
 } from '#ternmq/modules/kafka/test-kit/test-transactions.ts'
-import { IncrementalAlterConfigs } from '#ternmq/modules/kafka/gateway/topics/alter-configs.ts'
-import { CreateTopics } from '#ternmq/modules/kafka/gateway/topics/create-topics.ts'
-import { DeleteRecords } from '#ternmq/modules/kafka/gateway/topics/delete-records.ts'
-import { ResourceType } from '#ternmq/modules/kafka/gateway/topics/describe-configs.ts'
 import { KAFKA_PORT, RETRIED } from '../kafka/kafka-link.ts'
 import { ADMIN, DAY_MS, type Replicas, START_MS } from './replicas.ts'
 import { ROUNDS } from './rocketmq-data.ts'

@@ -1,4 +1,5 @@
 import { type Client, sql } from '#ternmq/client/index.ts'
+import { deviceCalls } from '#ternmq/modules/mqtt/admin/calls.ts'
 import { encodeLockBatch } from '#ternmq/protocol/body/lock-batch.ts'
 import { encodeMessageRequestMode } from '#ternmq/protocol/body/message-request-mode.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
@@ -38,8 +39,8 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
     { subject },
     fastJsonBytes({ subject, policies: [{ entries, policyType: 'Custom' }] }),
   )
-  await ask(RequestCode.TERN_SET_DEVICE_PASSWORD, { username, password })
-  await ask(RequestCode.TERN_IMPORT_DEVICES, { kind: 'rules' }, Buffer.from(`user ${username}\ntopic #`))
+  await ask(deviceCalls.TERN_SET_DEVICE_PASSWORD.code, { username, password })
+  await ask(deviceCalls.TERN_IMPORT_DEVICES.code, { kind: 'rules' }, Buffer.from(`user ${username}\ntopic #`))
   await ask(RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from(`timerMaxDelaySec=${100_000 + round}`))
   await ask(RequestCode.INVOKE_BROKER_TO_RESET_OFFSET, {
     topic,
@@ -85,7 +86,7 @@ export async function fillTables(client: Client, replicas: Replicas, round: numb
 
 /** The users and the replicated tables of a replica, with one line for each value. */
 export function tablesOf({ system }: ServerMachine): string[] {
-  const tables = system?.broker?.tables.filter(({ isOwn, isUnused }) => !isOwn && !isUnused) ?? []
+  const tables = system?.broker?.metadata.tables.filter(({ isOwn, isUnused }) => !isOwn && !isUnused) ?? []
   // a Raft member creates these when it leads
   const isPredefined = (line: string): boolean | undefined => {
     const [file, , name = ''] = line.split('/', 3)

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { MqError } from '#ternmq/base/errors.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { TestPacket } from '#ternmq/modules/mqtt/gateway/test-kit/test-client.ts'
+import { mqttModel } from '#ternmq/modules/mqtt/model/mqtt-model.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { EngineSite, type Program } from '../queues/engine-site.ts'
 import type { Notes } from '../schedule-kind.ts'
@@ -57,7 +58,10 @@ export class MqttSchedule {
     await this.#runCalmly()
     // under load, so that the states have backlogs and packet ids
     await site.killClients()
-    await site.steps.until(() => site.leader.sessions.counts.connected === 0, 'all connections have ended')
+    await site.steps.until(
+      () => site.leader.feature(mqttModel).sessions.counts.connected === 0,
+      'all connections have ended',
+    )
     await site.steps.advance(WILL_GRACE_MS)
     await site.compareStates()
     await this.#drain()
@@ -110,7 +114,7 @@ export class MqttSchedule {
     await this.#untilDelivered(SUBSCRIBERS)
     for (const { clientId } of SUBSCRIBERS) {
       const isEmpty = (): boolean => {
-        const session = leader.sessions.reports.session(clientId)
+        const session = leader.feature(mqttModel).sessions.reports.session(clientId)
         return session?.link !== undefined && session.backlog + session.backlogBytes + session.inFlight === 0
       }
       await steps.until(isEmpty, `the session of ${clientId} is empty (I13)`)
@@ -142,7 +146,7 @@ export class MqttSchedule {
   /** @returns the bodies that came from the producer */
   async #wakeSleeper(link: MqttLink): Promise<string[]> {
     const produced: string[] = []
-    while (this.#site.leader.sessions.reports.session(SLEEPER.clientId)?.backlog)
+    while (this.#site.leader.feature(mqttModel).sessions.reports.session(SLEEPER.clientId)?.backlog)
       for (const packet of await link.packets(200)) {
         if (packet.topic === TOPIC) {
           produced.push(packet.payload.toString())

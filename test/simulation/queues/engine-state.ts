@@ -1,6 +1,7 @@
-import { MARKS_KIND } from '#ternmq/modules/amqp/model/jms/producer-marks.ts'
 import { JOURNAL_QUEUE_ID } from '#ternmq/broker/queues/journal/queue-topic.ts'
 import type { QueueEngine } from '#ternmq/broker/queues/queue-engine.ts'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
+import { MARKS_KIND } from '#ternmq/modules/amqp/model/jms/producer-marks.ts'
 import { KINDS } from '#ternmq/modules/mqtt/model/state/parts.ts'
 import { QUEUES_TOPIC } from '#ternmq/protocol/model/names.ts'
 import type { TopicQueue } from '#ternmq/protocol/model/topic-queue.ts'
@@ -9,7 +10,8 @@ import type { ServerMachine } from '../cluster/server-machine.ts'
 /** Describes all that the journal of the queues has left in the memory of a replica. */
 export function engineStateOf({ address, system }: ServerMachine): string[] {
   if (!system?.broker?.queues.isLoaded) return [`no queues at ${address}: ${system?.broker?.queues.problem}`]
-  const { hosts, queues } = system.broker
+  const { queues } = system.broker
+  const { hosts } = system.broker.feature(amqpModel)
   const { coveredEnd, doubtedEnd, nextQueueId, shiftMs } = queues.state
   const items: unknown[] = [{ coveredEnd, doubtedEnd, nextQueueId, shiftMs }]
   for (const queue of queues.state.all()) {

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { amqpModel } from '#ternmq/modules/amqp/model/amqp-model.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { AmqpLink } from './amqp-link.ts'
 import { Declarations } from './declarations.ts'
@@ -59,7 +60,7 @@ export class QueueSchedule {
   async #audit(): Promise<void> {
     const { declarations, ledger, tally } = this.#stage
     tally.add('repeated delivery', ledger.repeatCount)
-    declarations.check(this.#site.leader.hosts.get('/'))
+    declarations.check(this.#site.leader.feature(amqpModel).hosts.get('/'))
     const drain = (queue: string): Promise<string[]> =>
       this.#site.atLeader(AmqpLink.use, (link) => link.drain(queue))
     ledger.check({ kept: await drain('kept'), moved: await drain('moved'), dead: await drain('dead') })

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { NamedGroups } from './named-groups.ts'
@@ -21,7 +22,7 @@ it('commands count and drop what is pending, and the next leader delivers none o
   const physicalOffset = broker.store.queues.existing('orders', 0)?.lastRecordAt ?? assert.fail()
   for (const group of ['skips', 'goes', 'stays']) {
     const request = { group, physicalOffset, delayLevel: 4, reconsumeTimesMax: 16, isUnitMode: false }
-    await site.clock.advanceUntilSettled(broker.retry.sendBack(request), 5000)
+    await site.clock.advanceUntilSettled(broker.feature(rocketmqModel).retry.sendBack(request), 5000)
   }
   const codes = new Set<number>()
   site.cli.onRequest = ({ code }) => void codes.add(code)

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { rocketmqModel } from '#ternmq/modules/rocketmq/model/rocketmq-model.ts'
 import { decodeConsumerOffsets } from '#ternmq/protocol/body/consumer-offsets-body.ts'
 import { fastJsonBytes } from '#ternmq/protocol/json/fastjson-writer.ts'
 import { decodeMessage } from '#ternmq/protocol/message/message-codec.ts'
@@ -114,7 +115,8 @@ function idsIn({ store }: Broker, topic: string, from: number): string[] {
 
 /** Tables of a member, and its queues from a log offset on, as text that is the same at all members. */
 export function stateOf(broker: Broker, from = 0): string[] {
-  const { groups, offsets, previousHolders, store, topics } = broker
+  const { groups, offsets, store, topics } = broker
+  const { previousHolders } = broker.feature(rocketmqModel)
   const own = topics.all().filter(({ isSystem }) => !isSystem)
   const queues = own.flatMap(({ name }) =>
     storedMessages(broker, name)

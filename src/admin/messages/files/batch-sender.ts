@@ -1,8 +1,8 @@
 import { ClientError } from '../../../client/client-error.ts'
 import type { Message, SendOptions } from '../../../client/index.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
-import { Pace } from '../resend/resend.ts'
 import type { VerbContext } from '../../verb.ts'
+import { Pace } from '../resend/resend.ts'
 import type { Destination } from './destination.ts'
 
 const COUNT_MAX = 256

@@ -2,7 +2,6 @@ import { MqError } from '../../../base/errors.ts'
 import { pushAll } from '../../../base/lists.ts'
 import { CsvReader, type CsvRow } from '../../../base/written/csv.ts'
 import { type Line, LineError } from '../../../base/written/lines.ts'
-import { EXPORT_KEY, exportedMessage } from './exported-message.ts'
 import { jsonMembers, jsonText } from '../../formats/json-members.ts'
 import {
   type Field,
@@ -12,6 +11,7 @@ import {
   propertyPairs,
   unknownField,
 } from '../../formats/message-fields.ts'
+import { EXPORT_KEY, exportedMessage } from './exported-message.ts'
 
 /** Formats of files with messages. */
 export const messageFormats = ['lines', 'ndjson', 'csv'] as const

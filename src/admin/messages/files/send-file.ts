@@ -5,6 +5,7 @@ import type { Message } from '../../../client/index.ts'
 import { MessagePreparer, PREPARE_DEFAULTS } from '../../../client/message/prepared-message.ts'
 import { UniqueKeyMaker } from '../../../protocol/message/message-id.ts'
 import { isSilence } from '../../cluster/cluster.ts'
+import type { FileMessage } from '../../formats/message-fields.ts'
 import { counted } from '../../output/rows.ts'
 import { done, type Output, type VerbContext } from '../../verb.ts'
 import {
@@ -16,7 +17,6 @@ import {
 } from './batch-sender.ts'
 import type { Destination } from './destination.ts'
 import { EarlyLineError, withExportChecked } from './export-check.ts'
-import type { FileMessage } from '../../formats/message-fields.ts'
 import { type MessageFormat, type MessageReader, messageReader } from './message-formats.ts'
 
 /** What to send. */

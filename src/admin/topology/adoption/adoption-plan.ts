@@ -1,11 +1,11 @@
 import { ClientError } from '../../../client/client-error.ts'
 import { ADOPT, CHECK_TRUST, KEYS_PER_COMMIT } from '../../../protocol/catalogue/adoption.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
-import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import { type Cluster, isForbidden } from '../../cluster/cluster.ts'
 import { mapTogether } from '../../cluster/many-requests.ts'
 import { statusAt } from '../../cluster/refused-brokers.ts'
 import type { VerbContext } from '../../verb.ts'
+import type { CatalogueReader } from '../catalogue/catalogue-reader.ts'
 import { type Census, joinedIn } from './census.ts'
 import {
   type Difference,

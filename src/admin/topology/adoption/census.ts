@@ -1,8 +1,8 @@
 import { groupedBy } from '../../../base/lists.ts'
 import { ClientError } from '../../../client/client-error.ts'
-import { CatalogueReader, catalogueStatus } from '../catalogue/catalogue-reader.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { mapTogether } from '../../cluster/many-requests.ts'
+import { CatalogueReader, catalogueStatus } from '../catalogue/catalogue-reader.ts'
 
 /** The registered groups of one cluster, in or outside a catalogue. */
 export interface Census {

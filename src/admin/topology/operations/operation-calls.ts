@@ -1,8 +1,8 @@
 import { ClientError } from '../../../client/client-error.ts'
 import { decodeOperations, type OperationStatus } from '../../../protocol/catalogue/operations.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import { CatalogueReader, catalogueStatus } from '../catalogue/catalogue-reader.ts'
 import type { Cluster, Fields } from '../../cluster/cluster.ts'
+import { CatalogueReader, catalogueStatus } from '../catalogue/catalogue-reader.ts'
 
 /** Sends requests to the leader of the keeper. After an error, the next request looks for it again. */
 export class OperationCalls {

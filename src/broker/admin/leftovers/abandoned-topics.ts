@@ -7,12 +7,12 @@ import { retryTopicsOf } from '../../../protocol/model/retry-owner.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import { UnreadableQueueError } from '../../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
-import type { ClientRegistry } from '../../topics/clients/client-registry.ts'
+import type { TimerSchedule } from '../../send/timer/timer-schedule.ts'
 import type { SubscriptionGroupTable } from '../../tables/metadata/subscription-group-table.ts'
 import type { TopicTable } from '../../tables/metadata/topic-table.ts'
+import type { ClientRegistry } from '../../topics/clients/client-registry.ts'
 import type { ConsumerOffsets } from '../../topics/offsets/consumer-offsets.ts'
-import type { PopService } from '../../../modules/rocketmq/model/pop/pop-service.ts'
-import type { TimerSchedule } from '../../send/timer/timer-schedule.ts'
+import type { InFlightMessages } from '../../topics/offsets/in-flight-messages.ts'
 import type { QueueViews } from '../../topics/view/queue-views.ts'
 
 /** The parts of a broker that are used here. */
@@ -24,7 +24,7 @@ export interface AbandonedParts {
   readonly groups: SubscriptionGroupTable
   readonly offsets: ConsumerOffsets
   readonly clients: ClientRegistry
-  readonly pops: PopService
+  readonly inFlight: InFlightMessages
   readonly timers: TimerSchedule
   readonly views: QueueViews
 }
@@ -110,14 +110,14 @@ export class AbandonedTopics {
 
   /** Whether this group, and each other one with offsets in the topic, has settled all its messages. */
   #isRead(name: string, group: string): boolean {
-    const { offsets, pops, views } = this.#broker
+    const { offsets, inFlight, views } = this.#broker
     const queues = this.#queuesOf(name)
     return [group, ...offsets.groupsOf(name)].every((reader) => {
       const state = offsets.find(reader, name)
       return queues?.every(
         (queue) =>
           Math.max(state?.get(queue.queueId) ?? 0, views.of(queue).start) >= queue.nextOffset &&
-          !(state && pops.isHolding(state, queue.queueId)),
+          !(state && inFlight.heldCount(state, queue.queueId) > 0),
       )
     })
   }

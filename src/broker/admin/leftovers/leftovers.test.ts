@@ -2,18 +2,19 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { readFile } from '../../../base/atomic-file.ts'
 import { runToEnd } from '../../../base/steps.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { sqlSubscription } from '../../../protocol/model/subscription-data.ts'
 import { testSettings } from '../../../store/test-kit/test-store.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
-import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
 
 const RETRY = '%RETRY%billing'
 const POP_RETRY = '%RETRY%billing_orders'
 
 function open(t: TestContext, settings: Partial<BrokerSettings> = {}) {
   const store = { retention: { ...testSettings().retention, fileReservedHours: 0 } }
-  const test = BrokerFixture.open({ settings, store })
+  const test = ModuleFixture.open({ settings, store })
   t.after(() => test.close())
   test.topic('orders', 1)
   test.broker.groups.forUse('billing')
@@ -21,7 +22,7 @@ function open(t: TestContext, settings: Partial<BrokerSettings> = {}) {
 }
 
 /** Lets all messages expire that were sent so far. */
-async function expire(test: BrokerFixture): Promise<void> {
+async function expire(test: ModuleFixture): Promise<void> {
   const { store } = test.broker
   const { end } = store.log
   for (let i = 0; i < 6; i++) await test.send({ topic: 'orders', body: 'x'.repeat(1500) })
@@ -106,7 +107,8 @@ describe('a deleted group', () => {
 describe('a broker', () => {
   it('keeps nothing in memory for a deleted topic and its deleted group', async (t) => {
     const { broker, clock, test } = open(t)
-    const { consumerFilters, offsets, pops, requestModes, store } = broker
+    const { offsets, store } = broker
+    const { consumerFilters, pops, requestModes } = broker.feature(rocketmqModel)
     await test.send({ topic: 'orders' })
     await new TestPops(test, { isOrdered: true }).pop()
     pops.popper.sourcesOf(pops.popper.begin(new TestPops(test).request))

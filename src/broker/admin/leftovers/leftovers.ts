@@ -4,13 +4,11 @@ import type { Scope } from '../../../base/scope.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { isSystemGroup } from '../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
-import type { ClientRegistry } from '../../topics/clients/client-registry.ts'
-import type { ConsumerFilters } from '../../../modules/rocketmq/model/filter/consumer-filters.ts'
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
 import type { SubscriptionGroupTable } from '../../tables/metadata/subscription-group-table.ts'
 import type { TopicTable } from '../../tables/metadata/topic-table.ts'
+import type { ClientRegistry } from '../../topics/clients/client-registry.ts'
 import type { ConsumerOffsets } from '../../topics/offsets/consumer-offsets.ts'
-import type { PopService } from '../../../modules/rocketmq/model/pop/pop-service.ts'
 import type { BrokerStats } from '../../topics/stats/broker-stats.ts'
 
 const INTERVAL_MS = 60_000
@@ -29,8 +27,7 @@ interface Parts {
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
   readonly offsets: ConsumerOffsets
-  readonly consumerFilters: ConsumerFilters
-  readonly pops: PopService
+  readonly features: readonly BrokerFeature[]
   readonly stats: BrokerStats
 }
 
@@ -77,7 +74,7 @@ export class Leftovers implements BrokerFeature {
   }
 
   async #sweep(): Promise<void> {
-    const { clients, clock, consumerFilters, groups, offsets, pops, stats, store, topics } = this.#parts
+    const { clients, clock, features, groups, offsets, stats, store, topics } = this.#parts
     const slices = new WorkSlices(clock, ENTRIES_PER_SLICE)
     for (const state of offsets.all()) {
       if (state.offsets.length === 0 && !isSystemGroup(state.group) && !this.#exist(state.group, state.topic))
@@ -93,8 +90,7 @@ export class Leftovers implements BrokerFeature {
     clients.lastSubscriptions.forgetDeleted((group) => groups.get(group) !== undefined)
     // a copy gets these changes from its master
     if (topics.isCopy) return
-    pops.forgetDeleted()
-    consumerFilters.expire(this.#exist, (group) => clients.consumerGroup(group) !== undefined)
+    for (const feature of features) feature.forgetDeleted?.()
   }
 
   readonly #exist = (group: string, topic: string): boolean =>

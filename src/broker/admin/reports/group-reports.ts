@@ -16,9 +16,9 @@ import { groupOfTopic, isSystemGroup, poppedTopicOf, retryTopicOf } from '../../
 import type { SubscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../../broker.ts'
-import type { Client, ConsumerGroup } from '../../topics/clients/consumer-group.ts'
 import type { Topic } from '../../tables/metadata/topic-table.ts'
 import type { VisibleNames } from '../../tables/metadata/visible-names.ts'
+import type { Client, ConsumerGroup } from '../../topics/clients/consumer-group.ts'
 import type { GroupTopicState } from '../../topics/offsets/consumer-offsets.ts'
 import { hasLag, isSubscribed, lagIn } from '../../topics/offsets/unread.ts'
 import { ownLagIn } from '../../topics/retries/retry-lags.ts'
@@ -179,7 +179,7 @@ class GroupReading {
 
   /** Adds the backlog in each topic, and in the retry topics that belong to it. */
   async #backlogsIn(names: Set<string>): Promise<TopicBacklog[]> {
-    const { groups, pops, retryOwners, topics } = this.#parts.broker
+    const { groups, inFlight, retryOwners, topics } = this.#parts.broker
     const group = this.#config.groupName
     const backlogs: TopicBacklog[] = []
     // the loop also reaches the names that it adds
@@ -190,7 +190,7 @@ class GroupReading {
       if (topic.isRetry) continue
       // the name of the first version can also be that of the retry topic of another group
       for (const retry of retryOwners.namesOf(group, name))
-        if (topics.get(retry) && (!groups.get(groupOfTopic(retry) ?? '') || pops.hasPopped(group, name)))
+        if (topics.get(retry) && (!groups.get(groupOfTopic(retry) ?? '') || inFlight.hasPopped(group, name)))
           names.add(retry)
     }
     return backlogs
@@ -241,14 +241,13 @@ class GroupReading {
 
   #memberOf(online: ConsumerGroup, client: Client): MemberReport {
     const { address, channel, clientId, connectionId, language } = client
-    const { requestModes } = this.#parts.broker
+    const { inFlight } = this.#parts.broker
     const declaration = online.declarationOf(connectionId)
     const filters = declaration?.filters ?? new Map<string, string>()
     const isPopping =
       channel.popper !== undefined ||
       declaration?.consumeType === 'CONSUME_POP' ||
-      (!online.isManaged &&
-        [...filters.keys()].some((topic) => requestModes.of(topic, online.name).mode === 'POP'))
+      (!online.isManaged && [...filters.keys()].some((topic) => inFlight.isPopping(online.name, topic)))
     return {
       client: clientId,
       address,
@@ -320,13 +319,13 @@ class GroupReading {
   /** @returns the number of messages of this queue that are in flight */
   #addInFlight({ offsets, queueId, topic }: Place, { lag }: Backlog): number {
     if (!offsets) return 0
-    const { pops } = this.#parts.broker
+    const { inFlight } = this.#parts.broker
     const [group, nowMs] = [this.#config.groupName, this.#nowMs]
-    const ordered = lag ? pops.order.heldCount({ group, topic: topic.name, queueId }, nowMs) : 0
-    const count = pops.heldCount(offsets, queueId) + ordered
+    const ordered = lag ? inFlight.orderedCount(group, { topic: topic.name, queueId }, nowMs) : 0
+    const count = inFlight.heldCount(offsets, queueId) + ordered
     this.#inFlight += count
-    this.#inFlightMs = Math.max(this.#inFlightMs, nowMs - (pops.heldSinceMs(offsets, queueId) ?? nowMs))
-    if (count > 0 && this.#withAges) pops.forEachHeld(offsets, queueId, this.#addHeld)
+    this.#inFlightMs = Math.max(this.#inFlightMs, nowMs - (inFlight.heldSinceMs(offsets, queueId) ?? nowMs))
+    if (count > 0 && this.#withAges) inFlight.forEachHeld(offsets, queueId, this.#addHeld)
     return count
   }
 

@@ -29,7 +29,8 @@ export class TierChecks {
 
   /** @throws MqError invalidParameter without a bucket */
   async check(isReadOnly: boolean): Promise<TierCheck> {
-    const { policies, scope, sizes, tiering } = this.#broker
+    const { policies, scope, tiering } = this.#broker
+    const { sizes } = this.#broker.retention
     if (!tiering)
       throw new MqError('invalidParameter', 'this broker has no bucket: tieredStoreUrl is not set')
     const probe =
@@ -69,7 +70,9 @@ async function logHolds({ producers, role, store }: Broker): Promise<LocalHold[]
   })
 }
 
-function topicHolds({ policies, sizes, store }: Broker): LocalHold[] {
+function topicHolds(broker: Broker): LocalHold[] {
+  const { policies, store } = broker
+  const { sizes } = broker.retention
   const rules = store.tier?.isOn ? store.keeper?.rules() : undefined
   return [...(sizes.last?.topics ?? [])].flatMap(([topic, size]) => {
     const bytes = localBytesOf(size)

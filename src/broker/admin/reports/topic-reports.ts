@@ -2,9 +2,9 @@ import type { TopicReport } from '../../../protocol/body/reports.ts'
 import { groupOfTopic } from '../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../../broker.ts'
+import { shownRetention } from '../../retention/retention-rule.ts'
 import type { Topic } from '../../tables/metadata/topic-table.ts'
 import type { VisibleNames } from '../../tables/metadata/visible-names.ts'
-import { shownRetention } from '../../retention/retention-rule.ts'
 import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
 
@@ -42,7 +42,8 @@ export class TopicReports {
   }
 
   async #reportOf(topic: Topic, slices: ReportSlices): Promise<TopicReport> {
-    const { host, mappings, policies, sizes, store, topicRetention, views } = this.#broker
+    const { host, mappings, policies, store, topicRetention, views } = this.#broker
+    const { sizes } = this.#broker.retention
     const { config, isSystem, name, puts, readQueueNums } = topic
     const existing = store.queues.finderOf(name)
     let [messages, keptOffsets, sizeBytes, remoteBytes, deadBytes] = [0, 0, 0, 0, 0]

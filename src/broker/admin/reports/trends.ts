@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Alert } from '../../../protocol/body/alerts.ts'
 import type { Trend, TrendRange } from '../../../protocol/body/trends.ts'
+import { TREND_RANGES } from '../../../protocol/body/trends.ts'
 
 export type TrendSubject =
   | { readonly kind: 'broker' }
@@ -15,10 +16,21 @@ export interface Trends {
 }
 
 /** @throws MqError notSupported if the process records none */
-export function trendsOf({ trends }: { readonly trends: Trends | undefined }): Trends {
+export function trendsOf({
+  monitors: { trends },
+}: {
+  readonly monitors: { readonly trends?: Trends | undefined }
+}): Trends {
   if (trends) return trends
   throw new MqError(
     'notSupported',
     'this broker keeps no history: set historyBytesMax above 0, and restart it',
   )
+}
+
+/** @throws MqError invalidParameter */
+export function trendRangeOf(request: { optionalText(field: string): string | undefined }): TrendRange {
+  const range = TREND_RANGES.find((each) => each === request.optionalText('range'))
+  if (range) return range
+  throw new MqError('invalidParameter', `range must be one of ${TREND_RANGES.join(', ')}`)
 }

@@ -250,7 +250,7 @@ export class JournalWriter implements AppendWaiter {
     try {
       for (let entry = this.#unsent[0]; entry; entry = this.#unsent[0]) {
         for (const { parts } = entry; parts[0]; parts.shift())
-          store.appendEnding(this.#drafts.of(parts[0]), parts.length === 1 ? this.#lastPart : this)
+          store.append(this.#drafts.of(parts[0]), parts.length === 1 ? this.#lastPart : this, 0, 'ending')
         entry.logEnd = store.log.end
         this.#unanswered.push(entry)
         this.#unsent.shift()

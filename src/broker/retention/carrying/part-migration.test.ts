@@ -44,7 +44,7 @@ describe('carried records at level 5', () => {
 
   it('prevent the upgrade while the disk has no space for their copy', async () => {
     const { broker, clock } = (await carried()).kept
-    const check = () => clock.advanceUntilSettled(broker.migration.requireRoom(), 1000)
+    const check = () => clock.advanceUntilSettled(broker.retention.migration.requireRoom(), 1000)
     await check()
     broker.store.diskSpace = () => ({ totalBytes: 1_000_000, freeBytes: 101_000 })
     await assert.rejects(check(), /needs 1 MiB .* has 0 MiB/)

@@ -141,7 +141,7 @@ export class PartWriter implements AppendWaiter {
     if (this.#queue.isDeleted) throw new MqError('topicNotExist', `topic ${this.#queue.topic} was deleted`)
     this.#draft.bornTimestampMs = store.time.nowMs()
     try {
-      const logAt = store.appendToFreeSpace(this.#draft, this, bytes)
+      const logAt = store.append(this.#draft, this, bytes, 'reclaiming')
       this.#logAt ??= logAt
     } catch (error) {
       if (isBusy(error)) return false

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
 import { RETAINED_TOPIC } from '../../../protocol/model/names.ts'
 import {
   FILE_BYTES,
@@ -93,9 +94,12 @@ describe('records that outlive their log files', () => {
     const { retained: records, messages, topics } = kept.broker
     assert.equal(topics.get(RETAINED_TOPIC), undefined)
     assert.throws(() => topics.checkName(RETAINED_TOPIC), /system topic/)
-    assert.throws(() => kept.broker.sends.topicFor(RETAINED_TOPIC, () => assert.fail()), {
-      kind: 'noPermission',
-    })
+    assert.throws(
+      () => kept.broker.feature(rocketmqModel).sends.topicFor(RETAINED_TOPIC, () => assert.fail()),
+      {
+        kind: 'noPermission',
+      },
+    )
     assert.equal(messages.topicAt(records.partsOf(queueOf(kept.broker, 'T'))[0]?.logAt ?? 0), 'T')
   })
 })

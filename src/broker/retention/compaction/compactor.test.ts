@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { POP_SPAN_MAX } from '../../../modules/rocketmq/model/bodies/batch-ack.ts'
-import { LocalRecords } from '../../../store/copy/local-records.ts'
 import { CommittedRecords } from '../../../modules/rocketmq/model/import/committed-records.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
 import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { LocalRecords } from '../../../store/copy/local-records.ts'
 import { TestReclaim } from '../../test-kit/test-reclaim.ts'
 import {
   lastOfKeys,
@@ -181,7 +182,8 @@ describe('compaction', () => {
 
   it('leaves no gap within a pop that a batch ack cannot span', async () => {
     const kept = new TestRetention(USUAL)
-    const { pops, store } = kept.broker
+    const { store } = kept.broker
+    const { pops } = kept.broker.feature(rocketmqModel)
     const queue = kept.topic('orders', EAGER)
     const end = 2 * POP_SPAN_MAX
     await store.expiredQueues.continueAt([{ topic: 'orders', queueId: 0, end }])
@@ -209,7 +211,7 @@ describe('compaction', () => {
       return fateOf(queue, record)
     }
     for (const left of [sent, lastOfKeys(sent)]) {
-      await kept.clock.advanceUntilSettled(kept.broker.keeper.compact(round), 5000)
+      await kept.clock.advanceUntilSettled(kept.broker.retention.keeper.compact(round), 5000)
       assert.equal((await kept.read('T')).length, left.length)
     }
   })

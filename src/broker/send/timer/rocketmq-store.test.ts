@@ -5,9 +5,9 @@ import { gunzipSync } from 'node:zlib'
 import { replaceFileSync } from '../../../base/atomic-file.ts'
 import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { readArchive, unpack } from '../../../store/test-kit/test-archive.ts'
 import { testHost } from '../../../store/test-kit/test-store.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
 
 const FIXTURES = new URL('../../../../test/fixtures/store-5x/', import.meta.url)
 const HOUR_MS = 3_600_000
@@ -27,7 +27,7 @@ const sent: { kind: string; topic: string; keys: string }[] = gunzipSync(
  * Opens a broker on a store that RocketMQ wrote, without RocketMQ's timer wheel and timer log.
  * @param change changes the store first
  */
-function openedOn(name: string, change: (disk: MemoryDisk) => void = () => undefined): BrokerFixture {
+function openedOn(name: string, change: (disk: MemoryDisk) => void = () => undefined): ModuleFixture {
   const disk = new MemoryDisk({ clock: new VirtualClock(WRITTEN_MS) })
   const entries = readArchive(readFileSync(new URL(`${name}.tar.gz`, FIXTURES)))
   unpack(
@@ -36,13 +36,13 @@ function openedOn(name: string, change: (disk: MemoryDisk) => void = () => undef
     '/store',
   )
   change(disk)
-  return BrokerFixture.open({
+  return ModuleFixture.open({
     host: testHost(disk, new VirtualClock(WRITTEN_MS)),
     store: { commitLogFileBytes: 1_048_576, consumeQueueFileBytes: 6000, index: undefined },
   })
 }
 
-async function keysIn(test: BrokerFixture, topic: string): Promise<string[]> {
+async function keysIn(test: ModuleFixture, topic: string): Promise<string[]> {
   const keys: string[] = []
   for (let queueId = 0; queueId < 4; queueId++)
     for (const { properties } of await test.messages(topic, queueId)) keys.push(properties.get('KEYS') ?? '')

@@ -3,13 +3,13 @@ import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
+import { readRocketmqProgress } from '../../topics/replication/timer-rocketmq.ts'
 import { forEachCopied } from '../copied-records.ts'
 import { UnmarkedCopies } from '../unmarked-copies.ts'
 import { type TimerEntry, TimerKind } from './index/timer-entry.ts'
 import type { TimerIndex } from './index/timer-index.ts'
 import type { TimerCounts, TimerWeight } from './timer-counts.ts'
 import { TIMER_PRECISION_MS, timerWeightOf } from './timer-message.ts'
-import { readRocketmqProgress } from '../../topics/replication/timer-rocketmq.ts'
 
 interface Parts {
   readonly store: MessageStore

@@ -131,7 +131,7 @@ export class TimerDispatch implements AppendWaiter {
 
   #drain(token: number): number | undefined {
     const { flights, store } = this.#state
-    return store.passDue('timer', () => this.delivery.deliver(flights.entry(token), token))
+    return store.withPriority('timer', () => this.delivery.deliver(flights.entry(token), token))
   }
 
   #loadThen(load: Promise<void>, then: () => void, tokens: readonly number[]): void {

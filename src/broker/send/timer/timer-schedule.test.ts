@@ -6,20 +6,20 @@ import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { Timer } from '../../../base/host.ts'
 import { runToEnd } from '../../../base/steps.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import { silentLog, TEST_START_MS, testHost } from '../../../store/test-kit/test-store.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
 import { TIMER_ENTRY_BYTES } from './index/timer-entry.ts'
 import { TIMERS_FOLDER } from './timer-snapshot.ts'
 
 const STORE = { commitLogFileBytes: 1024 * 1024 }
 
-type Settings = NonNullable<Parameters<typeof BrokerFixture.open>[0]>['settings']
+type Settings = NonNullable<Parameters<typeof ModuleFixture.open>[0]>['settings']
 
-function faultyBroker(settings: Settings = {}): { test: BrokerFixture; disk: FaultyDisk } {
+function faultyBroker(settings: Settings = {}): { test: ModuleFixture; disk: FaultyDisk } {
   const clock = new VirtualClock(TEST_START_MS)
   const disk = new FaultyDisk({ clock })
-  const test = BrokerFixture.open({ host: testHost(disk, clock), settings, store: STORE })
+  const test = ModuleFixture.open({ host: testHost(disk, clock), settings, store: STORE })
   test.topic('orders', 1)
   return { test, disk }
 }
@@ -29,13 +29,13 @@ function restarted(
   disk: FaultyDisk,
   atMs: number,
   settings: Settings = {},
-): { test: BrokerFixture; disk: FaultyDisk } {
-  const test = BrokerFixture.open({ host: testHost(disk, new VirtualClock(atMs)), settings, store: STORE })
+): { test: ModuleFixture; disk: FaultyDisk } {
+  const test = ModuleFixture.open({ host: testHost(disk, new VirtualClock(atMs)), settings, store: STORE })
   return { test, disk }
 }
 
 /** Sends a message with a delivery time, given in ms after the start of the test. */
-function putAt(test: BrokerFixture, body: string, afterMs: number, more: Record<string, string> = {}): void {
+function putAt(test: ModuleFixture, body: string, afterMs: number, more: Record<string, string> = {}): void {
   const properties = { TIMER_DELIVER_MS: String(TEST_START_MS + afterMs), UNIQ_KEY: body, ...more }
   test.put({ topic: 'orders', body, properties })
 }
@@ -53,7 +53,7 @@ class SetClock extends VirtualClock {
 
 /** A broker with timer messages and recalls, for random faults. */
 class ScheduleRun {
-  test: BrokerFixture
+  test: ModuleFixture
   readonly #settings: Settings
   #disk: FaultyDisk
   /** Due time of each message, by its body. */
@@ -449,7 +449,7 @@ describe('TimerSchedule', () => {
     const disk = new FaultyDisk({ clock })
     const warnings: string[] = []
     const log = { ...silentLog, warn: (_: object, text: string) => warnings.push(text) }
-    const test = BrokerFixture.open({ host: testHost(disk, clock, log), store: STORE })
+    const test = ModuleFixture.open({ host: testHost(disk, clock, log), store: STORE })
     test.topic('orders', 1)
     disk.delay(
       ({ kind, path }) => kind === 'datasync' && path.includes('/timers/snapshot'),
@@ -460,7 +460,7 @@ describe('TimerSchedule', () => {
       await clock.advance(5100)
     }
     const later = new VirtualClock(clock.nowMs())
-    const next = BrokerFixture.open({ host: testHost(disk.afterProcessKill(), later, log), store: STORE })
+    const next = ModuleFixture.open({ host: testHost(disk.afterProcessKill(), later, log), store: STORE })
     assert.deepEqual(
       warnings.filter((text) => text.includes('snapshot')),
       [],

@@ -33,7 +33,7 @@ export class TimerSchedule implements BrokerFeature {
   #isFeeding = false
 
   constructor(parts: TimerParts) {
-    const state = new TimerState(parts)
+    const state = new TimerState(parts, () => this.#mustDrain)
     this.#parts = parts
     this.#state = state
     this.#dispatch = new TimerDispatch(parts, state, () => this.#moves.dropOldCopies())
@@ -137,9 +137,30 @@ export class TimerSchedule implements BrokerFeature {
     return first
   }
 
-  /** @param isHeld whether timers wait that a full disk must not delete */
-  drainWhile(isHeld: () => boolean): void {
-    this.#state.mustDrain = () => this.#state.store.refusal !== undefined && isHeld()
+  /** Whether durable timers may wait. It uses a replicated table, so it works in any role. */
+  get usesDurable(): boolean {
+    return [...this.#parts.policies.topics()].some((topic) => this.#isDurable(topic))
+  }
+
+  /** Like `usesDurable`, but exact once all timers are indexed. Only for a master or leader. */
+  get holdsDurable(): boolean {
+    if (!this.usesDurable) return false
+    const { end, indexed } = this.progress
+    return indexed < end || this.counts().all.some(({ topic }) => this.#isDurable(topic))
+  }
+
+  /** See `TimerFeature.cancelledTimers`. */
+  cancelledIn(topic: string): number {
+    return this.#parts.features.reduce((sum, each) => sum + (each.cancelledTimers?.(topic) ?? 0), 0)
+  }
+
+  #isDurable(topic: string): boolean {
+    return this.#parts.features.some((each) => each.hasDurableTimers?.(topic))
+  }
+
+  get #mustDrain(): boolean {
+    const { store } = this.#parts
+    return store.refusal !== undefined && (!store.deletesForSpace || this.holdsDurable)
   }
 
   /** A full disk has space for one file at a time, and gains little unless most stored timers are delivered. */

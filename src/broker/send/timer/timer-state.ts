@@ -4,10 +4,11 @@ import type { Scope } from '../../../base/scope.ts'
 import type { Arrivals } from '../../../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
+import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
 import { DeletionMarks } from '../../tables/metadata/deletion-marks.ts'
-import type { MessageCopier } from '../message-copier.ts'
 import type { BrokerCounters } from '../../topics/stats/broker-counters.ts'
 import type { BrokerStats } from '../../topics/stats/broker-stats.ts'
+import type { MessageCopier } from '../message-copier.ts'
 import { TimerIndex } from './index/timer-index.ts'
 import { TimerCopies } from './timer-copies.ts'
 import { TimerCounts } from './timer-counts.ts'
@@ -32,12 +33,22 @@ export interface TimerParts {
   readonly copier: MessageCopier
   readonly counters: BrokerCounters
   readonly stats: BrokerStats
+  readonly policies: { topics(): Iterable<string> }
+  readonly features: readonly TimerFeature[]
+}
+
+/** A feature that has timers of its own. */
+export interface TimerFeature extends BrokerFeature {
+  /** Whether the timers for this topic must outlast a full disk, which may delete the others. */
+  hasDurableTimers?(topic: string): boolean
+  /** Returns how many of the waiting timers for this topic will not be delivered. */
+  cancelledTimers?(topic: string): number
 }
 
 /** What the parts of `TimerSchedule` share. */
 export class TimerState {
   /** Whether the store refuses messages, and timers wait that it must not delete. All timers use its spare space then. */
-  mustDrain: () => boolean = () => false
+  readonly mustDrain: () => boolean
   readonly store: MessageStore
   readonly clock: Clock
   readonly scope: Scope
@@ -55,7 +66,8 @@ export class TimerState {
   /** Set while `TimerMoves` changes the index or waits for it. No other operation on the index begins meanwhile. */
   moving: Promise<void> | undefined
 
-  constructor(parts: TimerParts) {
+  constructor(parts: TimerParts, mustDrain: () => boolean) {
+    this.mustDrain = mustDrain
     this.store = parts.store
     this.clock = parts.clock
     this.scope = parts.scope

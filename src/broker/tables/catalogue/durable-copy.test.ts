@@ -16,7 +16,7 @@ describe('the copy of the catalogue at a Raft leader', () => {
       events.push(`${name} done`)
     }
     const copy = new DurableCopy({
-      ...{ host, scope, catalogue: new Catalogue('a', scope), syncTables: async () => true },
+      ...{ host, scope, catalogue: new Catalogue('a', scope), lifecycle: { syncTables: async () => true } },
       replication: { committed: slowly('commit') },
       store: { copyRule: { whenKept: slowly('sync') } },
     })

@@ -12,7 +12,7 @@ export interface CatalogueHolder extends MaybeLeader {
   readonly catalogue: Catalogue
   readonly host: Pick<Host, 'clock' | 'log' | 'random'>
   readonly scope: Scope
-  syncTables(withinMs: number): Promise<boolean>
+  readonly lifecycle: { syncTables(withinMs: number): Promise<boolean> }
 }
 
 /** Nothing may act on an entry before it is durable: the next leader could give its revision to another one. */
@@ -49,7 +49,7 @@ export class DurableCopy {
 
   async #sync(): Promise<boolean> {
     const [isSynced] = await Promise.all([
-      this.#broker.syncTables(SYNC_MS_MAX),
+      this.#broker.lifecycle.syncTables(SYNC_MS_MAX),
       syncRaftJournal(this.#broker),
     ])
     return isSynced

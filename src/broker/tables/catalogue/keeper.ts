@@ -2,7 +2,12 @@ import { MqError } from '../../../base/errors.ts'
 import type { Random } from '../../../base/host.ts'
 import { CATALOGUE } from '../../../base/release.ts'
 import { CLUSTER } from '../../../protocol/catalogue/cluster.ts'
-import { COMMIT_WRITES_MAX, type Commit, type Committed, writeOf } from '../../../protocol/catalogue/commit.ts'
+import {
+  COMMIT_WRITES_MAX,
+  type Commit,
+  type Committed,
+  writeOf,
+} from '../../../protocol/catalogue/commit.ts'
 import { entryOf, type Page, type Position, type Write } from '../../../protocol/catalogue/entry.ts'
 import { isPrunable } from '../../../protocol/catalogue/entry-log.ts'
 import type { Catalogue } from './catalogue.ts'

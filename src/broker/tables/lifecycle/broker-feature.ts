@@ -57,6 +57,10 @@ export interface BrokerFeature extends DeletionListener {
   readonly hasOwnTimes?: boolean
   /** Called when an admin sets or deletes the offset of a group. */
   offsetReplaced?(group: string, queue: TopicQueue): void
+  /** Called at a master now and then, to free the memory of topics and groups that no longer exist. */
+  forgetDeleted?(): void
+  /** Whether it has users or rules of its own. Refusals of a full disk then name no topics and queues. */
+  readonly restrictsAccess?: boolean
   connectionClosed?(connectionId: number): void
   /**
    * Called at a master before the log files below `minOffset` expire. A store that deletes for space does not ask.
@@ -65,6 +69,10 @@ export interface BrokerFeature extends DeletionListener {
   retainFrom?(minOffset: number): number | Promise<number>
   /** Called in any role while the disk fills, and read over many turns. */
   holders?(): Iterable<SpaceHolder> | AsyncIterable<SpaceHolder>
+  /** Returns its entries of the runtime information that RocketMQ's tools read. */
+  runtimeInfo?(): readonly (readonly [name: string, value: string])[]
+  /** Like `runtimeInfo`, for entries that only TernMQ's tools get. */
+  toolInfo?(): readonly (readonly [name: string, value: string])[]
   /** The memory that its state takes, in any role. See `HeapBudget.track`. */
   readonly estimates?: Estimates
   /** Ends waiting requests and refuses new ones. May be called several times. */

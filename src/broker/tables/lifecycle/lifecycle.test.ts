@@ -2,11 +2,13 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RELEASE } from '../../../base/release.ts'
 import { runToEnd } from '../../../base/steps.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { TestPops, waiterOf } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import type { Broker } from '../../broker.ts'
+import { testHost } from '../../test-kit/broker-fixture.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import { jsonEntries } from '../metadata/table-codec.ts'
-import { BrokerFixture, testHost } from '../../test-kit/broker-fixture.ts'
-import { TestPops, waiterOf } from '../../../modules/rocketmq/test-kit/test-pops.ts'
 import type { BrokerFeature } from './broker-feature.ts'
 
 const codec = jsonEntries({ read: () => ({}), write: () => ({}) })
@@ -27,21 +29,22 @@ const ROLES = [
 ] as const
 
 function open({ calls, settings }: (typeof ROLES)[number], create: (broker: Broker) => BrokerFeature) {
-  const test = BrokerFixture.make({
+  const test = ModuleFixture.make({
     settings: { ...settings, dedupWindowMs: 60_000 },
     features: [{ name: 'test', create }],
   })
-  runToEnd(test.broker.openingStore())
+  runToEnd(test.broker.lifecycle.openingStore())
   for (const call of calls) {
     if (call === 'lead') test.broker.store.followLog().lead()
-    test.broker[call]()
+    test.broker.lifecycle[call]()
   }
   return test
 }
 
 /** Leaves work for each feature that has a timer. */
-async function use(test: BrokerFixture): Promise<void> {
-  const { policies, popRequests } = test.broker
+async function use(test: ModuleFixture): Promise<void> {
+  const { policies } = test.broker
+  const { popRequests } = test.broker.feature(rocketmqModel)
   test.topic('orders', 1)
   policies.set('orders', new Map([['retention.ms', '3600000']]))
   for (const properties of [
@@ -84,7 +87,7 @@ describe('the lifecycle of features', () => {
   it('keeps the log that a feature needs', async (t) => {
     const { broker } = open(ROLES[1], () => ({ retainFrom: () => Promise.resolve(300) }))
     t.after(() => broker.close())
-    assert.equal(await broker.store.waitingFrom(1000, false), 300)
+    assert.equal(await broker.store.owner.waitingFrom?.(1000, false), 300)
   })
 
   it('lets a table have entries only at its feature level, which the store then requires', async () => {
@@ -99,12 +102,12 @@ describe('the lifecycle of features', () => {
         requires,
       })
     })
-    const { broker } = BrokerFixture.open({ host, features: [{ name: 'test', create: () => ({ tables }) }] })
+    const { broker } = ModuleFixture.open({ host, features: [{ name: 'test', create: () => ({ tables }) }] })
     assert.throws(() => tables[1]?.set('key', {}), { kind: 'notSupported' })
     assert.deepEqual([tables[1]?.isUnused, broker.store.features.state.used], [true, []])
     tables[0]?.set('key', {})
     await broker.close()
-    assert.throws(() => BrokerFixture.open({ host: { ...host, release: RELEASE } }), { kind: 'storeTooNew' })
+    assert.throws(() => ModuleFixture.open({ host: { ...host, release: RELEASE } }), { kind: 'storeTooNew' })
   })
 
   for (const [fileName, journalKind, message] of [

@@ -9,7 +9,7 @@ function opened(t: TestContext) {
   t.after(() => test.close())
   const { broker, clock } = test
   test.topic('orders', 1)
-  const sync = () => clock.advanceUntilSettled(broker.syncAllTables(1000), 2000)
+  const sync = () => clock.advanceUntilSettled(broker.lifecycle.syncAllTables(1000), 2000)
   const after = (delayMs: number) => new Promise<void>((resolve) => clock.after(delayMs, resolve))
   return { after, broker, clock, disk, sync }
 }

@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../../base/steps.ts'
-import { SystemTopic } from '../../../protocol/model/names.ts'
-import { QueueInventory } from '../../../store/consume-queue/queue-inventory.ts'
+import { ParkedCount } from '../../../modules/rocketmq/model/admin/parked-count.ts'
 import { countDelays, listDelays } from '../../../modules/rocketmq/model/admin/pending-delays.ts'
 import { TopicAdmin } from '../../../modules/rocketmq/model/admin/topic-admin.ts'
-import { ParkedCount } from '../../../modules/rocketmq/model/admin/parked-count.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
 import { TestTransactions } from '../../../modules/rocketmq/test-kit/test-transactions.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
+import { SystemTopic } from '../../../protocol/model/names.ts'
+import { QueueInventory } from '../../../store/consume-queue/queue-inventory.ts'
 
 const WAITS: readonly Record<string, string>[] = [
   { DELAY: '3' },
@@ -15,12 +16,12 @@ const WAITS: readonly Record<string, string>[] = [
   { TIMER_DELAY_SEC: '50' },
 ]
 
-function createAgain(test: BrokerFixture): void {
+function createAgain(test: ModuleFixture): void {
   test.broker.deletions.deleteTopic('orders')
   test.topic('orders', 2)
 }
 
-async function sendWaiting(test: BrokerFixture, body: string): Promise<void> {
+async function sendWaiting(test: ModuleFixture, body: string): Promise<void> {
   for (const properties of WAITS) await test.send({ topic: 'orders', body, properties })
 }
 
@@ -60,7 +61,7 @@ describe('a topic that is created again', () => {
 
   it('gets no open or parked transaction', async () => {
     const tx = TestTransactions.open({ settings: { transactionCheckMax: 1 } })
-    const { transactions } = tx.test.broker
+    const { transactions } = tx.test.broker.feature(rocketmqModel)
     await tx.prepare('parked')
     await tx.rounds(3)
     const [parked] = await tx.test.messages(SystemTopic.TRANS_CHECK_MAX_TIME)
@@ -110,7 +111,7 @@ describe('a topic that is created again', () => {
   it('keeps the messages that replace a failed write before the deletion, and corrects its slaves [sweep]', async (t) => {
     const tx = TestTransactions.open()
     const { store, tableCopies } = tx.test.broker
-    const slave = BrokerFixture.open({ settings: { isSlave: true, brokerId: 1 } })
+    const slave = ModuleFixture.open({ settings: { isSlave: true, brokerId: 1 } })
     tableCopies.follow(
       (lines) => slave.broker.tableCopies.apply(lines),
       (name, content) => runToEnd(slave.broker.tableCopies.prepare(name, content))(),
@@ -161,7 +162,7 @@ it('a recall deletes only a message of its own topic, also after a restart', asy
 it('a topic with many groups is deleted with few syncs, also at a slave [sweep]', async (t) => {
   const { test } = TestTransactions.open()
   const { deletions, offsets, tableCopies, topics } = test.broker
-  const slave = BrokerFixture.open({ settings: { isSlave: true, brokerId: 1 } })
+  const slave = ModuleFixture.open({ settings: { isSlave: true, brokerId: 1 } })
   tableCopies.follow(
     (lines) => slave.broker.tableCopies.apply(lines),
     () => undefined,
@@ -185,7 +186,7 @@ for (const waitMs of [0, 11_000])
     const { test } = TestTransactions.open()
     const physicalOffset = await test.send({ topic: 'orders', body: 'failed' })
     const request = { group: 'idle', physicalOffset, delayLevel: 3, reconsumeTimesMax: 16, isUnitMode: false }
-    await test.clock.advanceUntilSettled(test.broker.retry.sendBack(request), 1000)
+    await test.clock.advanceUntilSettled(test.broker.feature(rocketmqModel).retry.sendBack(request), 1000)
     await test.clock.advance(waitMs)
     await test.broker.deletions.deleteGroup('idle', true, { keepsRetries: true })
     await test.clock.advance(11_000)

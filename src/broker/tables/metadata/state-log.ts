@@ -123,7 +123,7 @@ export class StateLog<Value> {
       addWork(this.#passOn)
     }
     const waiter = { appended: noteOutcome }
-    if (this.#spec.isEnding?.(state)) store.appendEnding(draft, waiter)
+    if (this.#spec.isEnding?.(state)) store.append(draft, waiter, 0, 'ending')
     else store.append(draft, waiter, 0)
     appended.at = draft.queueOffset
     this.#appended.push(appended)

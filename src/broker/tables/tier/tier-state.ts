@@ -95,7 +95,11 @@ export class TierState implements BrokerFeature {
 
   constructor(store: MessageStore) {
     this.#store = store
-    store.hasTieredGroup = () => (this.claim?.owners.length ?? 0) > 0 && store.damage.hasReplicas()
+  }
+
+  /** See `StoreOwner`. */
+  get hasTieredGroup(): boolean {
+    return (this.claim?.owners.length ?? 0) > 0 && this.#store.damage.hasReplicas()
   }
 
   get claim(): GroupClaim | undefined {

@@ -61,7 +61,7 @@ export type GroupChanged = (group: ConsumerGroup) => void
  */
 export class ClientRegistry {
   /** Whether other brokers pass on heartbeats, so that one client can have several connections. */
-  hasRelays = false
+  readonly hasRelays: boolean
   /** Called for each group whose members or topics have changed, with the remaining members. */
   onGroupChanged: GroupChanged = () => undefined
   /** Called with the subscriptions of each heartbeat. */
@@ -82,7 +82,8 @@ export class ClientRegistry {
   /** An estimate of all memberships. */
   memoryBytes = 0
 
-  constructor(memory: HeapBudget = new HeapBudget()) {
+  constructor(memory: HeapBudget = new HeapBudget(), hasRelays = false) {
+    this.hasRelays = hasRelays
     this.#memory = memory
   }
 

@@ -1,5 +1,5 @@
-import type { Filter } from './filter-history.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
+import type { Filter } from './filter-history.ts'
 
 /** Memory for all groups, in characters. Above it, the oldest entries are removed. */
 const LENGTH_MAX = 2 * 1024 * 1024

@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BrokerFixture, silentChannel } from '../../test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
+import { silentChannel } from '../../test-kit/broker-fixture.ts'
 
 describe('notices of a changed group', () => {
   for (const role of ['broker', 'Raft leader'])
     it(`are few at a ${role} if many members join or leave, and each gets one after the last change`, async (t) => {
-      const test = BrokerFixture.open({ settings: { isSlave: role === 'Raft leader' } })
+      const test = ModuleFixture.open({ settings: { isSlave: role === 'Raft leader' } })
       t.after(() => test.close())
-      if (role === 'Raft leader') test.broker.lead()
+      if (role === 'Raft leader') test.broker.lifecycle.lead()
       test.topic('orders')
       const { clients } = test.broker
       /** Size of the group that each member has seen last. */

@@ -3,13 +3,14 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { DEDUP_KEY } from '../../../protocol/message/message-properties.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import type { AppendOutcome } from '../../../store/append/pending-appends.ts'
 import { TEST_START_MS, testHost } from '../../../store/test-kit/test-store.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
 
 const WINDOW_MS = 60_000
 
@@ -22,14 +23,14 @@ interface Result {
 
 /** A broker that deduplicates messages within one minute. */
 class DedupRun {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly disk: FaultyDisk
   readonly #settings: Partial<BrokerSettings>
 
   private constructor(disk: FaultyDisk, clock: VirtualClock, settings: Partial<BrokerSettings>) {
     this.disk = disk
     this.#settings = settings
-    this.test = BrokerFixture.open({
+    this.test = ModuleFixture.open({
       host: testHost(disk, clock),
       settings: { dedupWindowMs: WINDOW_MS, ...settings },
     })
@@ -60,7 +61,7 @@ class DedupRun {
   put(
     key: string | undefined,
     body: string,
-    more: Parameters<BrokerFixture['put']>[0] | object = {},
+    more: Parameters<ModuleFixture['put']>[0] | object = {},
   ): Promise<Result> {
     return new Promise((resolve) => {
       const { properties, ...parts } = { properties: {}, ...more }
@@ -131,10 +132,9 @@ describe('Deduplication', () => {
     const run = DedupRun.open()
     const half = await run.send(undefined, 'committed', { properties: { TRAN_MSG: 'true', PGROUP: 'g' } })
     assert.throws(() => run.test.put({ topic: 'orders', body: '', properties: { [DEDUP_KEY]: 'k' } }))
-    run.test.broker.transactions.end(
-      { group: 'g', ...half, ending: 'COMMITTED', isFromCheck: false },
-      () => undefined,
-    )
+    run.test.broker
+      .feature(rocketmqModel)
+      .transactions.end({ group: 'g', ...half, ending: 'COMMITTED', isFromCheck: false }, () => undefined)
     await run.send('k', 'a')
     await run.test.clock.settle()
     assert.deepEqual(await run.bodies(), ['committed', 'a'])
@@ -231,7 +231,7 @@ describe('Deduplication', () => {
     const half = { properties: { TRAN_MSG: 'true', PGROUP: 'g' } }
     const first = await run.send('k', 'a', half)
     assert.deepEqual(await run.send('k', 'b', half), first)
-    const { transactions } = run.test.broker
+    const { transactions } = run.test.broker.feature(rocketmqModel)
     transactions.end({ group: 'g', ...first, ending: 'COMMITTED', isFromCheck: false }, (error) =>
       assert.equal(error, undefined),
     )

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
 import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
+import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 
 /** With the properties that the broker adds, a record has no room for another one. */
 const properties = { UNIQ_KEY: 'id', large: 'x'.repeat(32_685) }
@@ -19,8 +20,8 @@ const ofConsumer = {
   DELAY: '3',
 }
 
-function setUp(t: TestContext): BrokerFixture {
-  const test = BrokerFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
+function setUp(t: TestContext): ModuleFixture {
+  const test = ModuleFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
   t.after(() => test.close())
   test.topic('orders', 1)
   return test
@@ -43,7 +44,7 @@ describe('a message whose properties fill the record', () => {
     const physicalOffset = await test.send({ topic: 'orders', properties })
     const request = { group: 'g', physicalOffset, delayLevel: 0, reconsumeTimesMax: 16, isUnitMode: false }
     assert.equal(
-      await test.clock.advanceUntilSettled(test.broker.retry.sendBack(request), 1000),
+      await test.clock.advanceUntilSettled(test.broker.feature(rocketmqModel).retry.sendBack(request), 1000),
       'deadLetter',
     )
     const [dead] = await test.messages('%DLQ%g')
@@ -53,7 +54,7 @@ describe('a message whose properties fill the record', () => {
 
   it('becomes a dead letter when its consumer sends it to the retry or dead-letter topic', async (t) => {
     const test = setUp(t)
-    for (const topic of ['%RETRY%g', '%DLQ%g']) test.broker.retry.topicForSend(topic)
+    for (const topic of ['%RETRY%g', '%DLQ%g']) test.broker.feature(rocketmqModel).retry.topicForSend(topic)
     const returned = { ...properties, ...ofConsumer }
     await test.send({ topic: '%RETRY%g', properties: returned, reconsumeTimes: 17 })
     await test.send({ topic: '%RETRY%g', properties: returned, reconsumeTimes: 1 })
@@ -70,7 +71,7 @@ describe('a message whose properties fill the record', () => {
 
   it('is refused and not counted if its own properties are too large for a dead letter', async (t) => {
     const test = setUp(t)
-    test.broker.retry.topicForSend('%RETRY%g')
+    test.broker.feature(rocketmqModel).retry.topicForSend('%RETRY%g')
     test.broker.offsets.of('g', 'orders').commit(0, 0)
     const send = (large: string): Promise<number> =>
       test.send({ topic: '%RETRY%g', properties: { ...ofConsumer, large }, reconsumeTimes: 17 })
@@ -84,7 +85,7 @@ describe('a message whose properties fill the record', () => {
 
   it('is retried and becomes a dead letter if it has the maximum number of properties', async (t) => {
     const test = setUp(t)
-    test.broker.retry.topicForSend('%RETRY%g')
+    test.broker.feature(rocketmqModel).retry.topicForSend('%RETRY%g')
     const own = Object.fromEntries(Array.from({ length: 491 }, (_, index) => [`n${index}`, 'v']))
     const returned = { ...own, UNIQ_KEY: 'id', ...ofConsumer }
     await test.send({ topic: '%RETRY%g', properties: returned, reconsumeTimes: 1 })

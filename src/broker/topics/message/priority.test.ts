@@ -1,16 +1,18 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '../../../base/steps.ts'
+import { GroupAdmin } from '../../../modules/rocketmq/model/admin/group-admin.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../../protocol/model/topic-config.ts'
-import { GroupAdmin } from '../../../modules/rocketmq/model/admin/group-admin.ts'
-import { BrokerFixture, TEST_POP_SETTINGS } from '../../test-kit/broker-fixture.ts'
-import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { TEST_POP_SETTINGS } from '../../test-kit/broker-fixture.ts'
 import { IncomingMessage } from './incoming-message.ts'
 
 /** Opens a broker with a topic of four priorities, and sends ten messages of each. */
-async function setUp(t: TestContext, priorityOrderAsc = true): Promise<BrokerFixture> {
-  const test = BrokerFixture.open({ settings: { pop: { ...TEST_POP_SETTINGS, priorityOrderAsc } } })
+async function setUp(t: TestContext, priorityOrderAsc = true): Promise<ModuleFixture> {
+  const test = ModuleFixture.open({ settings: { pop: { ...TEST_POP_SETTINGS, priorityOrderAsc } } })
   t.after(() => test.close())
   const attributes = new Map([['message.type', 'PRIORITY']])
   test.broker.topics.put(topicConfig('orders', { readQueueNums: 4, writeQueueNums: 4, attributes }))
@@ -21,7 +23,7 @@ async function setUp(t: TestContext, priorityOrderAsc = true): Promise<BrokerFix
   return test
 }
 
-async function popAll(test: BrokerFixture): Promise<string> {
+async function popAll(test: ModuleFixture): Promise<string> {
   const pops = new TestPops(test, { countMax: 1, invisibleMs: 600_000 })
   let bodies = ''
   for (let index = 0; index < 40; index++) bodies += (await pops.bodies()).join('')
@@ -52,7 +54,9 @@ describe('priority messages', () => {
       body: Buffer.from('m'),
       bodyEnd: 1,
     })
-    test.broker.sends.sendFilled(message, Buffer.from('_SYS_MSG_PRIORITY_\u00013'), undefined)
+    test.broker
+      .feature(rocketmqModel)
+      .sends.sendFilled(message, Buffer.from('_SYS_MSG_PRIORITY_\u00013'), undefined)
     await test.clock.settle()
     assert.deepEqual(await test.bodies('fixed', 1), ['m'])
   })

@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '../../../base/steps.ts'
-import { topicConfig } from '../../../protocol/model/topic-config.ts'
 import { OffsetReset } from '../../../modules/rocketmq/model/admin/offset-reset.ts'
 import { TopicAdmin } from '../../../modules/rocketmq/model/admin/topic-admin.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
+import { topicConfig } from '../../../protocol/model/topic-config.ts'
 
 const queueNums = (count: number) => ({ readQueueNums: count, writeQueueNums: count })
 
 /** Opens a broker whose topic `grow` had four queues with one message each, and now has two. */
 async function shrunk(t: TestContext | undefined, groups: Record<string, number[]> = {}) {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t?.after(() => test.close())
   const admin = new TopicAdmin(test.broker)
   runToEnd(admin.putting([topicConfig('grow', queueNums(4))]))
@@ -60,7 +60,7 @@ describe('a topic whose number of queues was reduced', () => {
       await test.close()
       test.host.disk.renameSync(path, '/gone')
       test.host.disk.openSync(path, 'create').closeSync()
-      const next = BrokerFixture.open({ host: test.host })
+      const next = ModuleFixture.open({ host: test.host })
       await next.clock.advance(25_000)
       assert.equal(next.broker.topics.require('grow').readQueueNums, 2)
       assert.equal(next.broker.store.queues.folders.unreadable.count, 1)
@@ -84,7 +84,7 @@ describe('a topic whose number of queues was reduced', () => {
       // the offsets of a turn are written at its end
       await test.clock.settle()
       await test.close()
-      const again = BrokerFixture.open({ host: test.host })
+      const again = ModuleFixture.open({ host: test.host })
       t.after(() => again.close())
       assert.equal(again.broker.topics.require('grow').readQueueNums, open)
     }
@@ -94,11 +94,11 @@ describe('a topic whose number of queues was reduced', () => {
     const { test } = await shrunk(undefined, { only: [1, 1, 0, 0] })
     await test.clock.settle()
     await test.close()
-    const again = BrokerFixture.make({ host: test.host })
+    const again = ModuleFixture.make({ host: test.host })
     t.after(() => again.close())
-    runToEnd(again.broker.openingStore())
+    runToEnd(again.broker.lifecycle.openingStore())
     const failing = t.mock.method(again.broker.store.queues.folders, 'namesOnDisk', () => assert.fail('EIO'))
-    again.broker.begin()
+    again.broker.lifecycle.begin()
     failing.mock.restore()
     await again.clock.advance(10_000)
     assert.equal(again.broker.topics.require('grow').readQueueNums, 4)

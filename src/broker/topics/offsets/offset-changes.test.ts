@@ -3,10 +3,10 @@ import { describe, it } from 'node:test'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../../base/steps.ts'
-import { TEST_START_MS, testHost } from '../../../store/test-kit/test-store.ts'
 import { ConsumeProgress } from '../../../modules/rocketmq/model/admin/consume-progress.ts'
 import { OffsetReset, type ResetRequest } from '../../../modules/rocketmq/model/admin/offset-reset.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
+import { TEST_START_MS, testHost } from '../../../store/test-kit/test-store.ts'
 
 const GROUP = 'billing'
 
@@ -14,10 +14,10 @@ const GROUP = 'billing'
  * Creates two queues with six messages each. The group has offset 3 in the first and none in the
  * second.
  */
-async function setUp(): Promise<{ test: BrokerFixture; disk: FaultyDisk }> {
+async function setUp(): Promise<{ test: ModuleFixture; disk: FaultyDisk }> {
   const clock = new VirtualClock(TEST_START_MS)
   const disk = new FaultyDisk({ clock })
-  const test = BrokerFixture.open({ host: testHost(disk, clock) })
+  const test = ModuleFixture.open({ host: testHost(disk, clock) })
   test.topic('orders', 2)
   test.broker.groups.forUse(GROUP)
   for (let i = 0; i < 12; i++) await test.send({ topic: 'orders', queueId: i % 2 })
@@ -26,10 +26,10 @@ async function setUp(): Promise<{ test: BrokerFixture; disk: FaultyDisk }> {
   return { test, disk }
 }
 
-function killed(disk: FaultyDisk): { test: BrokerFixture; disk: FaultyDisk } {
+function killed(disk: FaultyDisk): { test: ModuleFixture; disk: FaultyDisk } {
   const after = disk.afterProcessKill()
   return {
-    test: BrokerFixture.open({ host: testHost(after, new VirtualClock(TEST_START_MS + 60_000)) }),
+    test: ModuleFixture.open({ host: testHost(after, new VirtualClock(TEST_START_MS + 60_000)) }),
     disk: after,
   }
 }
@@ -38,12 +38,12 @@ function wanted(timestampMs: number, queueId = -1): ResetRequest {
   return { group: GROUP, topic: 'orders', timestampMs, isForced: true, queueId, offset: undefined }
 }
 
-async function reset(test: BrokerFixture, request: ResetRequest): Promise<void> {
+async function reset(test: ModuleFixture, request: ResetRequest): Promise<void> {
   const resets = new OffsetReset(test.broker)
   runToEnd(resets.applying(request, await resets.plan(request)))
 }
 
-function offsetsOf({ broker }: BrokerFixture, group = GROUP): (number | undefined)[] {
+function offsetsOf({ broker }: ModuleFixture, group = GROUP): (number | undefined)[] {
   return [0, 1].map((queueId) => broker.offsets.find(group, 'orders')?.get(queueId))
 }
 
@@ -109,7 +109,7 @@ describe('OffsetChanges', () => {
     assert.equal(third.test.broker.offsets.hasReset(GROUP, 'orders', 1), true)
     runToEnd(new OffsetReset(third.test.broker).undoing(1))
     await third.test.close()
-    const fourth = BrokerFixture.open({
+    const fourth = ModuleFixture.open({
       host: testHost(third.disk, new VirtualClock(TEST_START_MS + 90_000)),
     })
     assert.deepEqual(offsetsOf(fourth), [3, undefined])

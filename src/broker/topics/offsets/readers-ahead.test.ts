@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { PLAIN_PULL } from '../../../modules/rocketmq/model/pull/message-puller.ts'
 import type { PullWaiter } from '../../../modules/rocketmq/model/pull/pulls.ts'
-import { BrokerFixture, testHost } from '../../test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
+import { testHost } from '../../test-kit/broker-fixture.ts'
 
 /** Messages before the restart as a master, and after it. */
 const [OLD, NEW] = [3, 4]
@@ -13,18 +15,18 @@ const [OLD, NEW] = [3, 4]
  */
 async function start(t: TestContext, before: 'slave' | 'slave with all messages' | 'master') {
   const host = testHost()
-  const first = BrokerFixture.open({ host })
+  const first = ModuleFixture.open({ host })
   first.topic('orders', 1)
   for (let i = 0; i < OLD; i++) await first.send({ topic: 'orders' })
   first.broker.offsets.of('billing', 'orders').commit(0, 2)
   await first.clock.settle()
   await first.close()
   if (before !== 'master') {
-    const slave = BrokerFixture.open({ host, settings: { isSlave: true } })
-    if (before === 'slave with all messages') slave.broker.hasAllMessages()
+    const slave = ModuleFixture.open({ host, settings: { isSlave: true } })
+    if (before === 'slave with all messages') slave.broker.history.hasAllMessages()
     await slave.close()
   }
-  const test = BrokerFixture.open({ host })
+  const test = ModuleFixture.open({ host })
   t.after(() => test.close())
   for (let i = 0; i < NEW; i++) await test.send({ topic: 'orders' })
   const pull = async (group: string, queueOffset: number): Promise<string> => {
@@ -39,7 +41,9 @@ async function start(t: TestContext, before: 'slave' | 'slave with all messages'
     }
     const filter = { hasSubscription: true, subscription: '*', expressionType: 'TAG' }
     const place = { topic: 'orders', queueId: 0, queueOffset, countMax: 32, bytesMax: 1e6 }
-    test.broker.pulls.pull({ ...PLAIN_PULL, ...filter, ...place, connectionId: 1, group }, 0, waiter)
+    test.broker
+      .feature(rocketmqModel)
+      .pulls.pull({ ...PLAIN_PULL, ...filter, ...place, connectionId: 1, group }, 0, waiter)
     await test.clock.settle()
     return result
   }
@@ -84,7 +88,7 @@ describe('a consumer that has read messages of a lost master', () => {
     const { pull, test } = await start(t, 'slave')
     const queue = { topic: 'orders', queueId: 0 }
     const commit = (): number | undefined => {
-      test.broker.members.commit(7, 'billing', queue, OLD + NEW)
+      test.broker.feature(rocketmqModel).members.commit(7, 'billing', queue, OLD + NEW)
       return test.broker.offsets.find('billing', 'orders')?.get(0)
     }
     test.consume('billing', ['orders'], 7)

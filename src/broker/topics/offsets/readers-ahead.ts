@@ -56,16 +56,17 @@ export class ReadersAhead {
     readonly clock: Clock
     readonly log: Logger
     readonly offsets: ConsumerOffsets
-    /** See `Replication`. */
-    readonly readAtSlaves: (queue: GroupQueue) => Promise<readonly ReadRange[]> | undefined
-    /** See `LateReaders`. */
-    readonly wasTold: (connectionId: number, queue: TopicQueue, offset: number) => boolean
+    /** These two are set after this constructor. See `Replication` and `LateReaders`. */
+    readonly replication:
+      | { readAtSlaves?(queue: GroupQueue): Promise<readonly ReadRange[]> | undefined }
+      | undefined
+    readonly lateReaders: { wasTold(connectionId: number, queue: TopicQueue, offset: number): boolean }
   }) {
     this.#clock = parts.clock
     this.#log = parts.log
     this.#offsets = parts.offsets
-    this.#readAtSlaves = parts.readAtSlaves
-    this.#wasTold = parts.wasTold
+    this.#readAtSlaves = (queue) => parts.replication?.readAtSlaves?.(queue)
+    this.#wasTold = (connectionId, queue, offset) => parts.lateReaders.wasTold(connectionId, queue, offset)
   }
 
   /** Whether consumers that are ahead are expected. Ends by time, as all may read from a slave. */

@@ -1,7 +1,7 @@
 import { isSystemGroup } from '../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
-import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { SubscriptionGroupTable } from '../../tables/metadata/subscription-group-table.ts'
+import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { QueueMappings } from '../static/queue-mappings.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'

@@ -66,10 +66,6 @@ export class ProducerQueues {
     this.#parts = parts
     this.#snapshots = new ProducerSnapshots(store, this.table)
     this.#rounds = parts.scope.runner()
-    store.onMark = (queue, queueOffset) => this.#marked(queue, queueOffset)
-    store.onRolledBack = () => {
-      for (const state of this.#states.values()) state.rolledBack()
-    }
     // before the listeners of consumers, which then find the new stable end
     arrivals.listen((queue) => {
       if (this.#states.size > 0) this.#arrived(this.#states.get(queue))
@@ -93,7 +89,7 @@ export class ProducerQueues {
   /** Called when the store and the tables are open. The replay runs in later turns. */
   open(): void {
     // the recovery reads only the log, and the table can be older than the segments
-    for (const [queue, from] of this.#undecided()) this.#marked(queue, from)
+    for (const [queue, from] of this.#undecided()) this.marked(queue, from)
     const recovered = this.#recovered ?? []
     this.#recovered = undefined
     for (const [queue, markAt] of recovered)
@@ -180,8 +176,13 @@ export class ProducerQueues {
     for (const state of this.#states.values()) state.close()
   }
 
+  /** See `StoreOwner`. */
+  rolledBack(): void {
+    for (const state of this.#states.values()) state.rolledBack()
+  }
+
   /** The store has found a mark that this process has not appended. */
-  #marked(queue: ConsumeQueue, queueOffset: number): void {
+  marked(queue: ConsumeQueue, queueOffset: number): void {
     if (this.#recovered) {
       if (queueOffset < (this.#recovered.get(queue) ?? Number.POSITIVE_INFINITY))
         this.#recovered.set(queue, queueOffset)

@@ -5,11 +5,12 @@ import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { below } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import type { MessageExt } from '../../../protocol/message/message-codec.ts'
 import { PRODUCER_MARK } from '../../../protocol/message/producer-mark.ts'
 import type { LogCopier } from '../../../store/copy/log-copier.ts'
 import { TestStore } from '../../../store/test-kit/test-store.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../test-kit/broker-fixture.ts'
+import { TEST_START_MS, testHost } from '../../test-kit/broker-fixture.ts'
 import { TEST_TOPIC, type TestBatch, TestProducers } from '../../test-kit/test-producers.ts'
 import type { AbortedRange } from './aborted-ranges.ts'
 
@@ -68,7 +69,7 @@ class Model {
 /** One broker and its disk. */
 class Machine {
   readonly disk: FaultyDisk
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly kafka: TestProducers
   readonly copier: LogCopier | undefined
 
@@ -76,7 +77,7 @@ class Machine {
     const clock = new VirtualClock(nowMs)
     this.disk = disk ?? new FaultyDisk({ clock })
     const settings = { isSlave, slaveReadEnable: true }
-    this.test = BrokerFixture.open({
+    this.test = ModuleFixture.open({
       host: testHost(this.disk, clock),
       settings,
       store: { index: undefined },

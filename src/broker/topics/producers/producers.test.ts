@@ -2,14 +2,16 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { ConsumeProgress } from '../../../modules/rocketmq/model/admin/consume-progress.ts'
+import { messagesOf } from '../../../modules/rocketmq/model/pull/pulls.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { PRODUCER_MARK } from '../../../protocol/message/producer-mark.ts'
 import { testSettings } from '../../../store/test-kit/test-store.ts'
-import { ConsumeProgress } from '../../../modules/rocketmq/model/admin/consume-progress.ts'
-import { lagIn } from '../offsets/unread.ts'
-import { messagesOf } from '../../../modules/rocketmq/model/pull/pulls.ts'
-import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost } from '../../test-kit/broker-fixture.ts'
-import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { type StoreSettings, TEST_START_MS, testHost } from '../../test-kit/broker-fixture.ts'
 import { TEST_TOPIC, type TestBatch, TestProducers } from '../../test-kit/test-producers.ts'
+import { lagIn } from '../offsets/unread.ts'
 import { QUEUE_PRODUCERS_MAX } from './producer-ledger.ts'
 import { PRODUCER_KEPT_MS } from './producer-queues.ts'
 
@@ -24,7 +26,7 @@ function setUp(
 ) {
   const clock = new VirtualClock(nowMs)
   const disk = found ?? new FaultyDisk({ clock })
-  const test = BrokerFixture.open({ host: testHost(disk, clock), store })
+  const test = ModuleFixture.open({ host: testHost(disk, clock), store })
   t.after(() => disk.crash())
   if (!found) test.topic(TEST_TOPIC, 2)
   const { broker } = test
@@ -189,7 +191,7 @@ describe('transactions of Kafka producers', () => {
     const told: string[] = []
     await kafka.sendOpen(1, 'a')
     await kafka.sendOpen(2, 'x')
-    broker.pulls.pull(kafka.pullRequest(0), 10_000, {
+    broker.feature(rocketmqModel).pulls.pull(kafka.pullRequest(0), 10_000, {
       peer: {
         id: 1,
         address: '127.0.0.1:1',
@@ -338,7 +340,7 @@ describe('a copy of a record of a Kafka producer', () => {
       reconsumeTimesMax: 0,
       isUnitMode: false,
     }
-    await clock.advanceUntilSettled(broker.retry.sendBack(back), 1000)
+    await clock.advanceUntilSettled(broker.feature(rocketmqModel).retry.sendBack(back), 1000)
     const letters = await test.messages('%DLQ%billing')
     assert.deepEqual(
       letters.map(({ body, properties }) => [`${body}`, properties.has(PRODUCER_MARK)]),

@@ -52,10 +52,10 @@ export class Producers implements BrokerFeature {
   readonly #disk: Disk
   readonly #store: MessageStore
   readonly #queues: ProducerQueues
-  readonly #storeHost: () => Buffer
+  readonly #storeHost: Buffer
   #markReader: MarkReader | undefined
 
-  constructor(parts: ProducerQueuesParts & { readonly disk: Disk; readonly storeHost: () => Buffer }) {
+  constructor(parts: ProducerQueuesParts & { readonly disk: Disk; readonly storeHost: Buffer }) {
     this.#store = parts.store
     this.#storeHost = parts.storeHost
     this.#queues = new ProducerQueues(parts)
@@ -65,6 +65,11 @@ export class Producers implements BrokerFeature {
 
   get table(): ProducerTable {
     return this.#queues.table
+  }
+
+  /** Follows the marks that the store finds, and the writes that it takes back. */
+  get marks(): Pick<ProducerQueues, 'marked' | 'rolledBack'> {
+    return this.#queues
   }
 
   opened(): void {
@@ -280,7 +285,7 @@ export class Producers implements BrokerFeature {
     const draft = this.#draftOf(queue, marker)
     try {
       return await appendOutcome((waiter) => {
-        this.#store.appendEnding(draft, waiter)
+        this.#store.append(draft, waiter, 0, 'ending')
         const { queueOffset: offset, storeTimestampMs: storedMs } = draft
         const kind = isCommit ? 'commit' : 'abort'
         state.appended({ kind, producerId, epoch, sequence: 0, offset, count: 1, restCount: 0, storedMs })
@@ -296,7 +301,7 @@ export class Producers implements BrokerFeature {
     draft.queue = queue
     draft.topic = this.#store.topic(queue.topic).topicBytes
     draft.bornTimestampMs = this.#store.clock.nowMs()
-    draft.bornHost = this.#storeHost()
+    draft.bornHost = this.#storeHost
     draft.storeHost = draft.bornHost
     draft.isMarker = true
     draft.properties = markerProperties(marker)

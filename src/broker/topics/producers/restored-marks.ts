@@ -3,6 +3,7 @@
 import type { Disk } from '../../../base/host.ts'
 import { StateFile } from '../../../base/store-file.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
+import type { StoreOwner } from '../../../store/store-owner.ts'
 
 export const RESTORED_MARKS_FILE = new StateFile<readonly string[]>('ternmq/restored-marks', {
   about:
@@ -20,19 +21,18 @@ export const RESTORED_MARKS_FILE = new StateFile<readonly string[]>('ternmq/rest
  * Notes the first mark of each queue while a restore builds the queues. The tables of a backup are older than the
  * end of its log, so they can lack a queue with marks. After a kill the recovery finds such a queue, but a restored
  * store needs no recovery.
- * @returns a function that saves the marks, when the store has opened
+ * @returns the store's owner, whose `save` must be called when the store has opened
  */
-export function noteRestoredMarks(disk: Disk, store: MessageStore): () => void {
+export function noteRestoredMarks(disk: Disk, store: MessageStore): StoreOwner & { save(): void } {
   const firsts = new Map<object, string>()
-  store.onMark = (queue, offset) => {
-    if (!firsts.has(queue)) firsts.set(queue, `${queue.topic} ${queue.queueId} ${offset}`)
-  }
-  return () => {
-    if (firsts.size > 0)
-      RESTORED_MARKS_FILE.in(disk, store.settings.rootDir).replaceSync([
-        `${store.log.end}`,
-        ...firsts.values(),
-      ])
+  return {
+    marked(queue, offset) {
+      if (!firsts.has(queue)) firsts.set(queue, `${queue.topic} ${queue.queueId} ${offset}`)
+    },
+    save() {
+      const file = RESTORED_MARKS_FILE.in(disk, store.settings.rootDir)
+      if (firsts.size > 0) file.replaceSync([`${store.log.end}`, ...firsts.values()])
+    },
   }
 }
 
@@ -51,6 +51,6 @@ export function replayRestoredMarks(disk: Disk, store: MessageStore): void {
   for (const line of lines) {
     const [topic = '', queueId, offset] = line.split(' ')
     const queue = store.queues.existing(topic, Number(queueId))
-    if (queue) store.onMark(queue, Number(offset))
+    if (queue) store.owner.marked?.(queue, Number(offset))
   }
 }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { CommittedRecords } from '../../../modules/rocketmq/model/import/committed-records.ts'
 import { decodeMessages } from '../../../protocol/message/message-codec.ts'
 import { UNDECIDED_RUNS } from '../../../store/segments/segment-files.ts'
-import { CommittedRecords } from '../../../modules/rocketmq/model/import/committed-records.ts'
 import { TEST_TOPIC, TestProducers } from '../../test-kit/test-producers.ts'
 import { cleanLog, sortEarly, TestReclaim } from '../../test-kit/test-reclaim.ts'
 

@@ -40,7 +40,7 @@ interface Parts {
   readonly clock: Clock
   readonly log: Logger
   readonly scope: Scope
-  readonly replication: () => Replication | undefined
+  readonly replication: Replication | undefined
 }
 
 /** Waits for more copies, a sync or more time than the store does for each message. All counts include this broker. */
@@ -60,12 +60,12 @@ export class Confirmations implements BrokerFeature {
 
   /** See `Replication`. */
   get replicaCount(): number {
-    return this.#parts.replication()?.replicaCount ?? 1
+    return this.#parts.replication?.replicaCount ?? 1
   }
 
   /** See `Replication`. */
   get ownId(): string | undefined {
-    return this.#parts.replication()?.replicaId
+    return this.#parts.replication?.replicaId
   }
 
   /** See `CopyRule`. */
@@ -140,7 +140,7 @@ export class Confirmations implements BrokerFeature {
   get #inSyncCount(): number {
     const nowMs = this.#parts.clock.monoMs()
     if (nowMs >= this.#inSync.untilMs) {
-      const others = this.#parts.replication()?.status().slaves ?? []
+      const others = this.#parts.replication?.status().slaves ?? []
       this.#inSync = {
         count: 1 + others.filter(({ isInSync }) => isInSync).length,
         untilMs: nowMs + STATUS_MS,

@@ -29,7 +29,7 @@ interface Parts {
   readonly host: Host
   readonly epochs: LogEpochs
   readonly readersAhead: ReadersAhead
-  readonly replication: () => Replication | undefined
+  readonly replication: Replication | undefined
 }
 
 /** What a takeover has used up. */
@@ -101,6 +101,11 @@ export class LogTakeover implements BrokerFeature {
     this.caughtUp.follow()
   }
 
+  /** Called when this slave has all messages of its master, which accepts no more. */
+  hasAllMessages(): void {
+    this.ownCommits.isIncomplete = false
+  }
+
   /** Called before this store founds a Raft group. Another member can be the first to lead it. */
   founding(): void {
     const [isRestored, isMarked] = [this.#takeRestored(), this.#take(LOSS_MARK_FILE)]
@@ -132,7 +137,7 @@ export class LogTakeover implements BrokerFeature {
     } else this.#continueEpochs(log.end)
     this.ownCommits.isIncomplete = false
     const isUnsynced = hasCrashed && settings.flushDiskType === 'ASYNC_FLUSH'
-    const ownId = this.#parts.replication()?.replicaId
+    const ownId = this.#parts.replication?.replicaId
     const coveredSlaves = isIncomplete && compared && ownId !== undefined ? [ownId, ...compared] : []
     const lossEpoch = this.epochs.list.findLast(isAfterLoss)?.number ?? 0
     return { mayHaveLost, lossEpoch, isUnsynced, hasCrashed, coveredSlaves }
@@ -175,7 +180,7 @@ export class LogTakeover implements BrokerFeature {
     const { last, list } = this.epochs
     if (list.length === 0 && !this.#wantsEpochs) return
     this.epochs.begin(logEnd, 'start', this.#unsyncedBoot, numberMin)
-    const committed = list.length > 0 ? this.#parts.replication()?.committed?.() : undefined
+    const committed = list.length > 0 ? this.#parts.replication?.committed?.() : undefined
     if (!committed) return
     const begun = this.epochs.last
     this.#committedEpoch ??= last

@@ -1,33 +1,35 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BrokerFixture, testHost } from '../../test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
+import { testHost } from '../../test-kit/broker-fixture.ts'
 
 const queue = { topic: 'orders', queueId: 0 }
 
 /** A slave of a master with the topic "orders" and the group "g". */
 async function openSlave() {
   const host = testHost()
-  const before = BrokerFixture.open({ host })
+  const before = ModuleFixture.open({ host })
   before.topic('orders', 1)
   before.broker.groups.forUse('g')
   await before.close()
-  const open = (isSlave = true): BrokerFixture => BrokerFixture.open({ host, settings: { isSlave } })
+  const open = (isSlave = true): ModuleFixture => ModuleFixture.open({ host, settings: { isSlave } })
   return { open, slave: open() }
 }
 
 describe('TableCopies', () => {
   it('keeps offsets that clients have committed at a slave until the master has them', async () => {
     const { open, slave } = await openSlave()
-    slave.broker.members.commit(1, 'g', queue, 5)
+    slave.broker.feature(rocketmqModel).members.commit(1, 'g', queue, 5)
     await slave.clock.settle()
-    slave.broker.members.commit(1, 'g', queue, 7)
+    slave.broker.feature(rocketmqModel).members.commit(1, 'g', queue, 7)
     await slave.clock.settle()
     await slave.close()
     const again = open()
     const { tableCopies } = again.broker
     const commits = tableCopies.ownCommits()
     assert.deepEqual(commits, [{ group: 'g', topic: 'orders', queueId: 0, offset: 7, resetCount: 0 }])
-    again.broker.members.commit(1, 'g', queue, 8)
+    again.broker.feature(rocketmqModel).members.commit(1, 'g', queue, 8)
     await again.clock.settle()
     tableCopies.ownCommitsSent(commits)
     assert.deepEqual(
@@ -43,7 +45,7 @@ describe('TableCopies', () => {
 
   it('has no such offsets after the slave has become the master, which knows them itself', async () => {
     const { open, slave } = await openSlave()
-    slave.broker.members.commit(1, 'g', queue, 0)
+    slave.broker.feature(rocketmqModel).members.commit(1, 'g', queue, 0)
     await slave.clock.settle()
     await slave.close()
     const master = open(false)
@@ -79,7 +81,7 @@ describe('TableCopies', () => {
   })
 
   it('does not create a deleted group again for its commits at a slave, and keeps its own offsets', async () => {
-    const master = BrokerFixture.open()
+    const master = ModuleFixture.open()
     const { groups, offsets, tableCopies } = master.broker
     master.topic('orders', 1)
     for (let i = 0; i < 5; i++) await master.send({ topic: 'orders', queueId: 0 })
@@ -92,7 +94,7 @@ describe('TableCopies', () => {
   })
 
   it('takes over offsets of a slave unless they are older, beyond the end of the queue or before a reset', async () => {
-    const master = BrokerFixture.open()
+    const master = ModuleFixture.open()
     master.topic('orders', 4)
     for (const queueId of [0, 1, 2, 3])
       for (let i = 0; i < 5; i++) await master.send({ topic: 'orders', queueId })

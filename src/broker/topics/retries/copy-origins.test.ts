@@ -1,15 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { ONE_QUEUE } from '../../../protocol/model/topic-config.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
 import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
+import { ONE_QUEUE } from '../../../protocol/model/topic-config.ts'
 import { scanned } from './retry-record.ts'
 
 const SHARED = '%RETRY%a_b_c'
 
 /** Stores a retry of group `a` for topic `b_c`. */
 async function withRetry(t: TestContext, isNamed: boolean) {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   const { copier, store, topics } = test.broker
   for (const topic of ['b_c', 'c']) test.topic(topic, 1)
@@ -32,7 +33,10 @@ describe('a pop retry whose producer has set RETRY_TOPIC', () => {
       for (const group of ['a_b', 'other', 'a_b_c'])
         for (const [prefix, delayLevel] of Object.entries({ '%DLQ%': -1, '%RETRY%': 1 })) {
           const request = { group, physicalOffset, delayLevel, reconsumeTimesMax: 16, isUnitMode: false }
-          await test.clock.advanceUntilSettled(test.broker.retry.sendBack(request), 1000)
+          await test.clock.advanceUntilSettled(
+            test.broker.feature(rocketmqModel).retry.sendBack(request),
+            1000,
+          )
           await test.clock.advance(1200)
           assert.equal(await lastOriginIn(prefix + group), 'b_c', prefix + group)
         }

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { offsetMessageIdText } from '../../../protocol/message/message-id.ts'
 import { MessageDraft } from '../../../store/append/message-draft.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
 
 describe('a failed message that a client sends with a new key', () => {
   it('keeps the offset id of an original without a key', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     const { store } = test.broker
     const [topic, host] = ['%RETRY%billing', Buffer.of(127, 0, 0, 1, 0, 0, 0, 1)]

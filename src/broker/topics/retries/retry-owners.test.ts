@@ -2,14 +2,16 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { RELEASE, ROCKETMQ } from '../../../base/release.ts'
 import { runToEnd } from '../../../base/steps.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { type TestHeld, TestPops, waiterOf } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { decodeMessages } from '../../../protocol/message/message-codec.ts'
 import { parseWholePopHandle } from '../../../protocol/message/pop-handle.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import { ONE_QUEUE } from '../../../protocol/model/topic-config.ts'
-import { markNameOf } from '../../tables/metadata/deletion-marks.ts'
 import { GroupReports } from '../../admin/reports/group-reports.ts'
-import { BrokerFixture, TEST_POP_SETTINGS } from '../../test-kit/broker-fixture.ts'
-import { type TestHeld, TestPops, waiterOf } from '../../../modules/rocketmq/test-kit/test-pops.ts'
+import { markNameOf } from '../../tables/metadata/deletion-marks.ts'
+import { TEST_POP_SETTINGS } from '../../test-kit/broker-fixture.ts'
 import { isHiddenCopy } from './copy-filter.ts'
 import { scanned } from './retry-record.ts'
 
@@ -19,10 +21,10 @@ const INVISIBLE_MS = 1000
 
 /** The three owners of one name: `a` pops `b_c`, `a_b` pops `c`, and `a_b_c` pulls `d`. */
 class Teams {
-  test: BrokerFixture
+  test: ModuleFixture
 
   constructor(t: TestContext, pop = TEST_POP_SETTINGS) {
-    this.test = BrokerFixture.open({ store: STORE, settings: { pop } })
+    this.test = ModuleFixture.open({ store: STORE, settings: { pop } })
     t.after(() => this.test.close())
     for (const topic of ['b_c', 'c', 'd']) this.test.topic(topic, 1)
   }
@@ -37,7 +39,7 @@ class Teams {
 
   async restart(): Promise<void> {
     await this.test.close()
-    this.test = BrokerFixture.open({ store: STORE, host: this.test.host })
+    this.test = ModuleFixture.open({ store: STORE, host: this.test.host })
   }
 
   expire(): Promise<void> {
@@ -57,7 +59,9 @@ class Teams {
 
   sendBack(physicalOffset: number): Promise<string> {
     const request = { group: 'a_b_c', delayLevel: 1, reconsumeTimesMax: undefined, isUnitMode: false }
-    return this.settled(this.test.broker.retry.sendBack({ ...request, physicalOffset }))
+    return this.settled(
+      this.test.broker.feature(rocketmqModel).retry.sendBack({ ...request, physicalOffset }),
+    )
   }
 
   async pulled(group = 'a_b_c'): Promise<string[]> {
@@ -108,7 +112,14 @@ describe('owners of one retry topic', () => {
         await teams.test.send({ topic: SHARED, body: 'sent', properties: { TERN_RETRY_GROUP: 'a' } })
         assert.deepEqual(features.state.used, replica === RELEASE ? ['separate-retries'] : [])
         for (let round = 0; round < 2; round++) {
-          assert.equal((await teams.test.broker.pops.peek(teams.ab.request, waiterOf(1, []).permit)).count, 1)
+          assert.equal(
+            (
+              await teams.test.broker
+                .feature(rocketmqModel)
+                .pops.peek(teams.ab.request, waiterOf(1, []).permit)
+            ).count,
+            1,
+          )
           assert.deepEqual([await teams.a.bodies(), await teams.ab.bodies()], [['a'], ['ab']])
           await teams.restart()
           await teams.expire()
@@ -237,7 +248,8 @@ describe('owners of one retry topic', () => {
 
   it('count and drop only their own, also over a restart', async (t) => {
     const teams = new Teams(t)
-    const { pops, store } = teams.test.broker
+    const { store } = teams.test.broker
+    const { pops } = teams.test.broker.feature(rocketmqModel)
     store.features.admit(ROCKETMQ)
     await teams.fail(teams.ab, 'ab')
     await teams.sendBack(await teams.passed('a_b_c', 'd', 'back'))
@@ -295,14 +307,20 @@ describe('a pair that has left a contested name', () => {
     const { moved } = await popBoth(teams)
     assert.equal(moved.message.topic, SHARED)
     const ack = { consumerGroup: 'a', topic: 'b_c', origin: '1', startOffset: 0, offsetDiffs: [0] }
-    runToEnd(teams.test.broker.pops.acks.ackingAll([{ ...moved, ...ack, invisibleMs: 0 }], () => undefined))
+    runToEnd(
+      teams.test.broker
+        .feature(rocketmqModel)
+        .pops.acks.ackingAll([{ ...moved, ...ack, invisibleMs: 0 }], () => undefined),
+    )
     await teams.expire()
     assert.deepEqual(await teams.a.bodies(), ['old'])
   })
 
   it('moves the right retry to the dead letters [sweep]', async (t) => {
     const teams = new Teams(t)
-    await teams.settled(teams.test.broker.pops.deadLetters.move((await popBoth(teams)).moved))
+    await teams.settled(
+      teams.test.broker.feature(rocketmqModel).pops.deadLetters.move((await popBoth(teams)).moved),
+    )
     assert.deepEqual(await teams.test.bodies('%DLQ%a'), ['moved'])
   })
 
@@ -311,7 +329,7 @@ describe('a pair that has left a contested name', () => {
     await teams.test.send({ topic: 'b_c' })
     await teams.a.pop()
     const told: string[] = []
-    teams.test.broker.popRequests.pop(teams.a.request, 10_000, waiterOf(1, told))
+    teams.test.broker.feature(rocketmqModel).popRequests.pop(teams.a.request, 10_000, waiterOf(1, told))
     teams.test.broker.groups.forUse('a_b_c')
     await teams.expire()
     assert.deepEqual(told, ['1 messages'])

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { ModuleFixture } from '../../../modules/test-kit/module-fixture.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
-import { BrokerFixture } from '../../test-kit/broker-fixture.ts'
 
 const MINUTE_MS = 60_000
 
 describe('BrokerStats', () => {
   it('counts messages and bytes of topics and groups', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     for (let i = 0; i < 12; i++) await test.send({ topic: 'orders', body: 'x'.repeat(100) })
@@ -27,7 +27,7 @@ describe('BrokerStats', () => {
   })
 
   it('samples many topics over several turns [sweep]', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     const { stats, topics } = test.broker
     const all = Array.from({ length: 1500 }, (_, index) => topics.ensure(`t${index}`, {}))
@@ -40,7 +40,7 @@ describe('BrokerStats', () => {
   })
 
   it('counts each queue separately', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders', 4)
     for (let i = 0; i < 12; i++) await test.send({ topic: 'orders', queueId: i % 3 === 0 ? 2 : 0 })
@@ -69,7 +69,7 @@ describe('BrokerStats', () => {
   })
 
   it('counts due delayed messages like RocketMQ: as fetched from the queue of their level by a system group', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders', 1)
     for (const level of ['1', '2', '2']) await test.send({ topic: 'orders', properties: { DELAY: level } })
@@ -85,7 +85,7 @@ describe('BrokerStats', () => {
   })
 
   it('counts messages that a group fetches twice, such as when two members own a queue during a rebalance (R13, issue #2837)', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     for (let i = 0; i < 12; i++) await test.send({ topic: 'orders' })
@@ -107,7 +107,7 @@ describe('BrokerStats', () => {
   })
 
   it('returns undefined for topics and groups without any count', (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     for (const [name, key] of [
@@ -130,7 +130,7 @@ describe('BrokerStats', () => {
   })
 
   it('counts a batch as one request', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     const topic = test.topic('orders')
     test.broker.sender.properties.begin()
@@ -146,7 +146,7 @@ describe('BrokerStats', () => {
   })
 
   it('counts messages of system topics separately', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     await test.send({ topic: 'orders' })
@@ -156,7 +156,7 @@ describe('BrokerStats', () => {
   })
 
   it('counts a delayed message in the queue where it waits, and again in its destination', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     const { stats } = test.broker
@@ -173,7 +173,7 @@ describe('BrokerStats', () => {
   })
 
   it('counts messages that the store refuses', (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders')
     assert.throws(() => test.put({ topic: 'orders', body: 'x'.repeat(5000) }), { kind: 'messageIllegal' })
@@ -181,7 +181,7 @@ describe('BrokerStats', () => {
   })
 
   it('measures the time until a message is stored, and still responds to the producer', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     const topic = test.topic('orders')
     const { sender, stats } = test.broker
@@ -201,7 +201,7 @@ describe('BrokerStats', () => {
   })
 
   it('stops sampling deleted topics and groups (R20, issues apache/rocketmq#8463, #8959) [sweep]', async (t) => {
-    const test = BrokerFixture.open({ settings: { autoCreatedTopicsMax: 10_000 } })
+    const test = ModuleFixture.open({ settings: { autoCreatedTopicsMax: 10_000 } })
     t.after(() => test.close())
     for (let i = 0; i < 500; i++) {
       const topic = test.topic(`topic-${i}`, 1)

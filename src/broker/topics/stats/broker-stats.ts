@@ -4,10 +4,13 @@ import { WorkSlices } from '../../../base/work-slices.ts'
 import type { BrokerStats as BrokerStatsItems } from '../../../protocol/body/broker-stats-data.ts'
 import { SystemGroup, SystemTopic } from '../../../protocol/model/names.ts'
 import type { AppendWaiter } from '../../../store/append/pending-appends.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { BrokerSettings } from '../../broker-settings.ts'
 import type { MessageType } from '../../tables/counts/message-type.ts'
 import { Traffic, type TrafficUnit } from '../../tables/counts/traffic.ts'
 import type { BrokerFeature } from '../../tables/lifecycle/broker-feature.ts'
 import type { Topic, TopicEvent, TopicTable } from '../../tables/metadata/topic-table.ts'
+import type { Quotas } from '../../tables/quotas/quotas.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { type BrokerCounters, SAMPLE_INTERVAL_MS } from './broker-counters.ts'
 import { PutLatency } from './put-latency.ts'
@@ -47,7 +50,7 @@ export class BrokerStats implements BrokerFeature {
   readonly #brokerGets = new Traffic()
   readonly #userPuts = new Traffic()
   readonly #userGets = new Traffic()
-  readonly #copiedCount: () => number
+  readonly #store: MessageStore
   #tick = 0
   #timer: Timer | undefined
 
@@ -57,17 +60,21 @@ export class BrokerStats implements BrokerFeature {
     counters: BrokerCounters
     topics: TopicTable
     offsets: ConsumerOffsets
-    clusterName: string
-    /** Returns the number of messages that a slave has copied. */
-    copiedCount: () => number
+    settings: BrokerSettings
+    store: MessageStore
+    quotas: Quotas
   }) {
     this.#clock = parts.clock
     this.#scope = parts.scope
-    this.#copiedCount = parts.copiedCount
+    const { quotas } = parts
+    quotas.onChange(() => {
+      this.#pullQuotas = quotas.has('pull') ? quotas : undefined
+    })
+    this.#store = parts.store
     this.#counters = parts.counters
     this.#topics = parts.topics
     this.#offsets = parts.offsets
-    this.#clusterName = parts.clusterName
+    this.#clusterName = parts.settings.brokerClusterName
     this.putLatency = new PutLatency(parts.clock, () => parts.counters.put)
   }
 
@@ -150,8 +157,12 @@ export class BrokerStats implements BrokerFeature {
     if (waiter === this.putLatency) this.putLatency.cancel()
   }
 
-  /** Called when a group has fetched messages. Set only while a quota limits fetching. */
-  onFetched: ((topic: string, group: string | undefined, count: number, bytes: number) => void) | undefined
+  /** Set only while a quota limits fetching, so that other fetches do not read the clock. */
+  #pullQuotas: Quotas | undefined
+
+  chargePull(topic: string, group: string | undefined, messages: number, bytes: number): void {
+    this.#pullQuotas?.charge('pull', { topic, group }, { messages, bytes, nowMs: this.#clock.monoMs() })
+  }
 
   /** Counts messages that a group has fetched. */
   fetched(topic: Topic, offsets: GroupTopicState, queueId: number, count: number, bytes: number): void {
@@ -159,14 +170,14 @@ export class BrokerStats implements BrokerFeature {
     if (gets.times === 0) this.#watched.set(gets, offsets)
     gets.addIn(queueId, count, bytes)
     if (!topic.isSystem) this.#counters.userFetched += count
-    this.onFetched?.(topic.name, offsets.group, count, bytes)
+    this.chargePull(topic.name, offsets.group, count, bytes)
   }
 
   /** Counts messages that a client has fetched whose group is not known. */
   fetchedWithoutGroup(topic: Topic, count: number, bytes: number): void {
     if (!topic.isSystem) this.#counters.userFetched += count
     this.withoutGroup.set(topic, (this.withoutGroup.get(topic) ?? 0) + count)
-    this.onFetched?.(topic.name, undefined, count, bytes)
+    this.chargePull(topic.name, undefined, count, bytes)
   }
 
   /** Counts the milliseconds that a request has waited for messages to be read from disk. */
@@ -303,7 +314,7 @@ export class BrokerStats implements BrokerFeature {
   #sample(): void {
     const monoMs = this.#clock.monoMs()
     const tick = this.#tick++
-    this.#counters.sample(this.#copiedCount())
+    this.#counters.sample(this.#store.copied.count)
     this.#sampleTotals(tick, monoMs)
     void this.#sampleWatched(tick)
     if (tick > 0 && tick % MINUTE_TICKS === 0) this.putLatency.turnMinute()

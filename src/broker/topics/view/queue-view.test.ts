@@ -2,11 +2,12 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
+import { messagesOf } from '../../../modules/rocketmq/model/pull/pulls.ts'
+import { rocketmqModel } from '../../../modules/rocketmq/model/rocketmq-model.ts'
+import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
 import { decodeMessages } from '../../../protocol/message/message-codec.ts'
 import { popRetryTopicOf } from '../../../protocol/model/names.ts'
-import { messagesOf } from '../../../modules/rocketmq/model/pull/pulls.ts'
 import { asOlderSettings } from '../../test-kit/older-settings.ts'
-import { TestPops } from '../../../modules/rocketmq/test-kit/test-pops.ts'
 import { TestRetention } from '../../test-kit/test-retention.ts'
 import { TestSource } from '../../test-kit/test-source.ts'
 
@@ -79,8 +80,11 @@ describe('QueueView', () => {
     source.records = source.records.filter(({ offset }) => isThere(offset))
     const filters = [
       [undefined, () => true],
-      [broker.filters.ofRequest('TAG', 't1'), (n: number) => n % 3 === 1],
-      [broker.filters.ofRequest('SQL92', 'n < 12 OR n > 27'), (n: number) => n < 12 || n > 27],
+      [broker.feature(rocketmqModel).filters.ofRequest('TAG', 't1'), (n: number) => n % 3 === 1],
+      [
+        broker.feature(rocketmqModel).filters.ofRequest('SQL92', 'n < 12 OR n > 27'),
+        (n: number) => n < 12 || n > 27,
+      ],
     ] as const
     let failureCount = 0
     for (let seed = 0; seed < 90; seed++) {

@@ -1,5 +1,6 @@
 import { counter, distinct, gauge, type Metric, one } from '../../../base/metric.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { amqpModel } from '../model/amqp-model.ts'
 import { LARGEST_MAX } from '../model/queue-census.ts'
 import type { QueueAmounts, QueueReport } from '../model/types/host-reports.ts'
 
@@ -30,7 +31,7 @@ export const queueMetrics: readonly Metric<Source>[] = [
     'ternmq_exchanges_unroutable_total',
     'Published messages that had no destination',
     [],
-    ({ broker }) => one(broker.hosts.traffic.unroutable),
+    ({ broker }) => one(broker.feature(amqpModel).hosts.traffic.unroutable),
   ),
   total('lost', 'Messages of queues that could not be read'),
   counter(

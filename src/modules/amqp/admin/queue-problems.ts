@@ -1,14 +1,7 @@
-import type { QueueFigures, QueueReport } from '../model/types/host-reports.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
 import { counted } from '../../../admin/output/rows.ts'
 import { ternmq } from '../../../admin/output/shell-words.ts'
-import { masterReportOf } from '../../../admin/reports/master-report.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
-
-export function queueReportOf(cluster: Cluster, broker: BrokerAddress): Promise<QueueReport | undefined> {
-  return masterReportOf(cluster, broker, RequestCode.TERN_REPORT_QUEUES)
-}
+import type { QueueFigures, QueueReport } from '../model/types/host-reports.ts'
 
 export function queueProblems(broker: string, report: QueueReport | undefined): Problem[] {
   if (!report) return []

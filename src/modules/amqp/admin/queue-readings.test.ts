@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { LARGEST_MAX, queueCensus } from '../model/queue-census.ts'
-import { messageWith } from '../../../broker/test-kit/test-queues.ts'
-import { SessionsFixture } from '../../mqtt/test-kit/test-sessions.ts'
 import { AlertBook } from '../../../alerts/alert-book.ts'
 import { IgnoredAlerts } from '../../../alerts/ignored-alerts.ts'
+import { messageWith, QueuesFixture } from '../../../broker/test-kit/test-queues.ts'
+import { LARGEST_MAX } from '../model/queue-census.ts'
 import { queueReadings } from './queue-readings.ts'
 
 /** `check` returns the alerts that have started or ended. Five messages are a backlog. */
-function watched(t: TestContext): { f: SessionsFixture; check: () => Promise<string[]> } {
-  const f = new SessionsFixture()
+function watched(t: TestContext): { f: QueuesFixture; check: () => Promise<string[]> } {
+  const f = new QueuesFixture()
   t.after(() => f.test.close())
   const { broker, clock } = f.test
   const rules = { afterMs: 0, ignored: new IgnoredAlerts('noConsumers:/parked.*') }
@@ -19,8 +18,11 @@ function watched(t: TestContext): { f: SessionsFixture; check: () => Promise<str
   )
   const check = async (): Promise<string[]> => {
     await f.stored()
-    const report = await clock.advanceUntilSettled(queueCensus(broker), 1000)
-    for (const reading of [...queueReadings(broker, report, 5)].flat()) book.take(reading, rules)
+    const reading = async (): Promise<void> => {
+      for await (const readings of queueReadings(broker, 5))
+        for (const each of readings) book.take(each, rules)
+    }
+    await clock.advanceUntilSettled(reading(), 1000)
     Array.from(book.finish(rules))
     return changes.splice(0).sort()
   }
@@ -71,16 +73,4 @@ describe('the alerts of queues', () => {
     f.engine.problem = 'could not load the queues: EIO'
     assert.deepEqual(await check(), ['queuesDown broker-a firing'])
   })
-})
-
-it('the alert of dropped messages ends 15 minutes after the last one', async (t) => {
-  const { check, f } = watched(t)
-  f.limit({ backlogCountMax: 1 })
-  await f.subscriber('lamp', 'set')
-  f.send('set', 'on')
-  assert.deepEqual(await check(), [])
-  f.send('set', 'off')
-  assert.deepEqual(await check(), ['droppedMessages broker-a firing'])
-  await f.pass(16 * 60_000)
-  assert.deepEqual(await check(), ['droppedMessages broker-a solved'])
 })

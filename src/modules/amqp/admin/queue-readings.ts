@@ -1,31 +1,23 @@
-import type { Problem } from '../../../admin/reports/problem.ts'
-import { engineProblems, problemsOfQueue, queueCommand, readyText } from './queue-problems.ts'
-import { sessionProblems } from '../../mqtt/admin/session-problems.ts'
+import type { Reading } from '../../../alerts/reading.ts'
+import { ratioOf, readingsOf, stateBelow } from '../../../alerts/reading.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { figuresOf, LARGEST_MAX } from '../model/queue-census.ts'
-import { sessionsReport } from '../../mqtt/model/session-census.ts'
 import {
-  type AlertKind,
   isAboutQueue,
   QUEUE_PROBLEM_KINDS,
   queueOfSubject,
   subjectOfQueue,
 } from '../../../protocol/body/alerts.ts'
-import type { QueueFigures, QueueReport } from '../model/types/host-reports.ts'
-import type { Reading } from '../../../alerts/alert-book.ts'
-import { ratioOf, stateBelow } from '../../../alerts/group-readings.ts'
+import { figuresOf, LARGEST_MAX, queueCensus } from '../model/queue-census.ts'
+import type { QueueFigures } from '../model/types/host-reports.ts'
+import { engineProblems, problemsOfQueue, queueCommand, readyText } from './queue-problems.ts'
 
 const ENGINE_KINDS = ['queuesDown', 'blockedPublishers', 'lostMessages'] as const
 
-/** The readings of the sessions, of the queues with an open alert, and of the largest other ones. */
-export function* queueReadings(
-  broker: Broker,
-  report: QueueReport,
-  backlogLimit: number,
-): Generator<Reading[]> {
+/** The readings of the queue engine, of the queues with an open alert, and of the largest other ones. */
+export async function* queueReadings(broker: Broker, backlogLimit: number): AsyncGenerator<Reading[]> {
+  const report = await queueCensus(broker)
   const { brokerName } = broker.settings
   yield readingsOf(ENGINE_KINDS, brokerName, engineProblems(brokerName, report))
-  yield readingsOf(['droppedMessages'], brokerName, sessionProblems(brokerName, sessionsReport(broker)))
   const open = broker.alerts.open.filter(isAboutQueue)
   if (!broker.queues.isServing) {
     yield open.map(({ kind, subject }) => ({ kind, subject, state: 'undecided' }))
@@ -41,16 +33,6 @@ export function* queueReadings(
     yield readingsOf(QUEUE_PROBLEM_KINDS, subject, problemsOfQueue(brokerName, figures))
     yield [{ kind: 'queueBacklog', subject, state: backlogState(figures, backlogLimit) }]
   }
-}
-
-function readingsOf(kinds: readonly AlertKind[], subject: string, problems: readonly Problem[]): Reading[] {
-  return kinds.map((kind) => {
-    const problem = problems.find((each) => each.kind === kind)
-    if (!problem) return { kind, subject, state: 'fine' }
-    const { command, count: value, finding, severity } = problem
-    const unit = kind === 'blockedPublishers' ? 'connections' : 'messages'
-    return { kind, subject, state: { severity, ...(value && { value, limit: 1, unit }), finding, command } }
-  })
 }
 
 function backlogState(figures: QueueFigures, limit: number): Reading['state'] {

@@ -1,9 +1,10 @@
 import { counter, gauge, type Metric, one, type Sample } from '../../../base/metric.ts'
 import type { ProcessUsage } from '../../../base/process-usage.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import type { Broker } from '../../../broker/broker.ts'
-import { SIZE_CLASSES } from '../model/host-traffic.ts'
 import { nodeFiguresOf, nodeOf } from '../../../broker/admin/reports/node-figures.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { amqpModel } from '../model/amqp-model.ts'
+import { SIZE_CLASSES } from '../model/host-traffic.ts'
 import type { QueueReport } from '../model/types/host-reports.ts'
 
 type Row = readonly [name: string, help: string, value: number | undefined]
@@ -16,7 +17,7 @@ export async function metricsOfRabbitmq(
   broker: Broker,
   { queues, usage, version }: { queues: QueueReport; usage: ProcessUsage; version: string },
 ): Promise<Metric<undefined>[]> {
-  const { traffic } = broker.hosts
+  const { traffic } = broker.feature(amqpModel).hosts
   const [node, clients] = [nodeFiguresOf(broker, usage), await clientsOf(broker)]
   const gauges: Row[] = [
     ['erlang_uptime_seconds', 'Time since the start of the process', node.uptime / 1000],
@@ -71,7 +72,13 @@ export async function metricsOfRabbitmq(
   ]
 }
 
-function messageRowsOf({ hosts: { traffic }, queues: { totals } }: Broker): Row[] {
+function messageRowsOf(broker: Broker): Row[] {
+  const {
+    queues: { totals },
+  } = broker
+  const {
+    hosts: { traffic },
+  } = broker.feature(amqpModel)
   const manual = traffic.manualOf(totals)
   return [
     ['global_messages_received_total', 'Messages from publishers', traffic.received],
@@ -93,10 +100,11 @@ function messageRowsOf({ hosts: { traffic }, queues: { totals } }: Broker): Row[
   ]
 }
 
-async function clientsOf({
-  host,
-  hosts,
-}: Broker): Promise<Record<'opened' | 'connections' | 'channels' | 'publishers', number>> {
+async function clientsOf(
+  broker: Broker,
+): Promise<Record<'opened' | 'connections' | 'channels' | 'publishers', number>> {
+  const { host } = broker
+  const { hosts } = broker.feature(amqpModel)
   const slices = new WorkSlices(host.clock, 4096)
   // read together, or the number of closed ones could fall
   const [open, opened] = [[...hosts.connections()], hosts.traffic.connectionsOpened]

@@ -99,7 +99,7 @@ describe('an AMQP channel', () => {
       const amqp = await TestAmqp.open(t)
       const client = await amqp.connect()
       amqp.queue('q')
-      amqp.test.broker.setQuotas(`${direction} client:guest 2/s`)
+      amqp.test.broker.quotas.setRules(`${direction} client:guest 2/s`)
       client.send('basic.consume', { queue: 'q', noAck: true })
       client.publish('q', ...'abcdefghij')
       await amqp.pass(1)
@@ -172,7 +172,7 @@ describe('an AMQP connection', () => {
     it(`stores the messages that wait for a quota after a socket's ${ending}, at the rate of the quota`, async (t) => {
       const amqp = await TestAmqp.open(t)
       const [status, client] = [amqp.queue('q'), await amqp.connect({ heartbeat: 1 })]
-      amqp.test.broker.setQuotas('send client:guest 2/s')
+      amqp.test.broker.quotas.setRules('send client:guest 2/s')
       client.send('basic.consume', { queue: 'q', noAck: true })
       client.publish('q', ...'a'.repeat(20))
       await amqp.clock.advance(100)

@@ -1,7 +1,7 @@
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
 import type { Gateway } from '../../contract/gateway.ts'
-import { HostGateway, type HostParts } from '../connections/host-gateway.ts'
 import type { RelayContext } from '../../contract/passed-clients.ts'
+import { HostGateway, type HostParts } from '../connections/host-gateway.ts'
 import type { AmqpParts } from './channel/session.ts'
 import { AmqpError } from './codec/amqp-error.ts'
 import { AmqpConnection } from './connection/amqp-connection.ts'

@@ -1,15 +1,17 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { textOf } from '../../../broker/test-kit/test-queues.ts'
+import { bridgeModel } from '../../bridge/model/topic-bridge.ts'
 import { TestBridge } from '../../bridge/test-kit/test-bridge.ts'
+import { amqpModel } from '../model/amqp-model.ts'
+import type { JmsHead } from '../model/jms-message/content.ts'
+import { plainBodyOf } from '../model/jms-message/plain-body.ts'
+import { Sized, type Typed } from '../model/jms-message/typed.ts'
 import { OPERATOR } from '../model/types/clients.ts'
 import { JMS_ARGUMENT, type JmsFormat, SELECTOR_ARGUMENT } from '../model/types/jms-format.ts'
 import type { MessageProperties } from '../model/types/message-format.ts'
 import { textOf as jsonOf } from '../model/types/table.ts'
-import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import { textOf } from '../../../broker/test-kit/test-queues.ts'
-import type { JmsHead } from '../model/jms-message/content.ts'
-import { plainBodyOf } from '../model/jms-message/plain-body.ts'
-import { Sized, type Typed } from '../model/jms-message/typed.ts'
 import { AmqpFormat } from './format/amqp-format.ts'
 import { JmsView } from './format/jms-view.ts'
 import { TestAmqp } from './test-kit/test-amqp.ts'
@@ -125,7 +127,7 @@ describe('a JMS message in the default format', () => {
 
   it('reaches gets, consumers and streams', async (t) => {
     const amqp = await TestAmqp.open(t)
-    const [{ hosts }, client] = [amqp.test.broker, await amqp.connect()]
+    const [{ hosts }, client] = [amqp.test.broker.feature(amqpModel), await amqp.connect()]
     hosts.formats.addJms(FORMAT)
     amqp.queue('q')
     amqp.queue('s', { 'x-queue-type': 'stream' })
@@ -165,7 +167,7 @@ describe('a JMS message for a topic', () => {
     assert.deepEqual(await test.bodies('q'), bodies)
     assert.equal(test.copiesOf('a body as it is'), 1)
     await test.fixture.clock.advanceUntilSettled(
-      test.broker.bridge.mover.move(test.queue('q'), 'orders'),
+      test.broker.feature(bridgeModel).mover.move(test.queue('q'), 'orders'),
       2000,
     )
     await test.pass(0)

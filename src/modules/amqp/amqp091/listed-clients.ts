@@ -1,5 +1,5 @@
-import { tableOf, type Value } from '../model/types/table.ts'
 import type { ListedClient } from '../../../protocol/model/listed-client.ts'
+import { tableOf, type Value } from '../model/types/table.ts'
 import type { OpenSession } from './connection/open-session.ts'
 
 /** By the `platform` and the `product` of a client. */

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { OPERATOR } from '../model/types/clients.ts'
 import { largestChange, messageWith } from '../../../broker/test-kit/test-queues.ts'
+import { amqpModel } from '../model/amqp-model.ts'
+import { OPERATOR } from '../model/types/clients.ts'
 import { headWith } from './codec/properties.ts'
 import { TestAmqp } from './test-kit/test-amqp.ts'
 
@@ -13,7 +14,7 @@ const BODIES = Array.from({ length: COUNT }, (_, index) => String(index))
 async function holding(t: TestContext) {
   const amqp = await TestAmqp.open(t)
   const status = amqp.queue('q', { 'x-queue-type': 'quorum' })
-  const { publisher } = amqp.test.broker.hosts.get('/')
+  const { publisher } = amqp.test.broker.feature(amqpModel).hosts.get('/')
   const publish = (body: string): void => {
     const message = messageWith(body, { key: 'q' })
     message.setHead(headWith({}))
@@ -78,7 +79,7 @@ describe('a connection with very many consumers and exclusive queues', () => {
       client.send('basic.consume', { queue: 'q', nowait: true })
     }
     await amqp.clock.advance(1000)
-    const { queues } = amqp.test.broker.hosts.get('/')
+    const { queues } = amqp.test.broker.feature(amqpModel).hosts.get('/')
     const largest = [() => status().consumers, () => queues.count].map((read) =>
       largestChange(amqp.clock, read),
     )

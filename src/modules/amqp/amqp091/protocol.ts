@@ -2,7 +2,6 @@ import type { Protocol } from '../../contract/protocol.ts'
 import { amqpDialect } from './dialect.ts'
 import { AmqpService } from './service.ts'
 import { amqpSettings } from './settings.ts'
-import { amqpState } from './state/amqp-state.ts'
 
 /** AMQP 0-9-1 as RabbitMQ speaks it, and AMQP 1.0. Clients cannot be redirected, so followers pass them on. */
 export const amqp: Protocol<typeof amqpSettings> = {
@@ -21,6 +20,5 @@ export const amqp: Protocol<typeof amqpSettings> = {
   atFollower: 'proxy',
   crossesGroups: true,
   awaitsCommits: true,
-  features: [amqpState],
   start: (context) => new AmqpService(context),
 }

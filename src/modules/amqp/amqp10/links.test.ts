@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RELEASE } from '../../../base/release.ts'
+import { amqpModel } from '../model/amqp-model.ts'
 import { OPERATOR } from '../model/types/clients.ts'
 import { D } from './codec/descriptors.ts'
 import { Writer } from './codec/writer.ts'
@@ -157,7 +158,7 @@ describe('a link of AMQP 1.0', () => {
     const client = await amqp.connect()
     client.write(transfer(0, A), consuming(2, ['source', 'q']), flow(2, 1))
     await amqp.expect(client, 'disposition 0..0 accepted', 'attach', 'transfer 0')
-    amqp.test.broker.hosts.get('/').queues.delete('q', OPERATOR)
+    amqp.test.broker.feature(amqpModel).hosts.get('/').queues.delete('q', OPERATOR)
     await amqp.expect(client, 'detach amqp:not-found')
     client.write(producing(1, ['coordinator']))
     await amqp.expect(client, 'attach', 'flow 0+1000')

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { HostPermit } from '../model/access/host-permit.ts'
-import { OPERATOR } from '../model/types/clients.ts'
-import type { Typed } from '../model/jms-message/typed.ts'
 import { IgnoredLog } from '../../contract/ignored.ts'
+import { HostPermit } from '../model/access/host-permit.ts'
+import { amqpModel } from '../model/amqp-model.ts'
+import type { Typed } from '../model/jms-message/typed.ts'
+import { OPERATOR } from '../model/types/clients.ts'
 import { D } from './codec/descriptors.ts'
 import { writeValue } from './codec/values.ts'
 import { Writer } from './codec/writer.ts'
@@ -129,7 +130,7 @@ describe("an address in RabbitMQ's form", () => {
     client.write(transfer(1, A, { handle: 1, state: ['transactionalState', transactionId(1)] }))
     await amqp.clock.advance(100)
     client.take()
-    amqp.test.broker.hosts.get('/').queues.delete('q', OPERATOR)
+    amqp.test.broker.feature(amqpModel).hosts.get('/').queues.delete('q', OPERATOR)
     client.write(transfer(2, valued(['discharge', transactionId(1)]), { handle: 2 }))
     await amqp.expect(client, 'disposition 2..2 rejected amqp:transaction:rollback')
     assert.deepEqual(amqp.counts, [])
@@ -191,7 +192,7 @@ describe('what AMQP 1.0 does not support', () => {
 describe('a persistent message that expires in a declared queue', () => {
   it("reaches ActiveMQ.DLQ only if its address had not RabbitMQ's form", async (t) => {
     const amqp = await TestAmqp10.open(t)
-    const { queues } = amqp.test.broker.hosts.get('/')
+    const { queues } = amqp.test.broker.feature(amqpModel).hosts.get('/')
     const flags = { isDurable: true, isExclusive: false, isAutoDelete: false }
     queues.declare({ name: 'declared', ...flags, arguments: {} }, OPERATOR)
     const client = await amqp.connect()

@@ -1,10 +1,12 @@
 // The steps by which a client of any protocol enters a virtual host.
+
 import { AccessDenied, Caller } from '../../../access/caller.ts'
 import { HostLogin, type LoginParts, type Proof } from '../../../access/host-login.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { HostError } from '../model/types/host-error.ts'
 import type { PeerConnection } from '../../../transport/peer-connection.ts'
+import { amqpModel } from '../model/amqp-model.ts'
+import { HostError } from '../model/types/host-error.ts'
 
 const LOADING_POLL_MS = 20
 /** A load that has failed is tried again. After this time, the client learns the reason. */
@@ -47,7 +49,8 @@ export async function whenServing(
 }
 
 /** @throws HostError notAllowed */
-export function checkEntry({ hostDirectory }: Broker, login: HostLogin, name: string, request: string): void {
+export function checkEntry(broker: Broker, login: HostLogin, name: string, request: string): void {
+  const { hostDirectory } = broker.feature(amqpModel)
   if (!hostDirectory.has(name)) throw new HostError('notAllowed', `vhost ${name} not found`)
   if (login.mayEnter(name)) return
   login.caller.audit({ request, subject: `Vhost:${name}`, details: '', outcome: 'refused' }, 'changes')

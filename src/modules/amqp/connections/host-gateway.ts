@@ -10,10 +10,12 @@ import type { PeerLink } from '../../../transport/peer-link.ts'
 import type { Gateway } from '../../contract/gateway.ts'
 import { IgnoredLog } from '../../contract/ignored.ts'
 import { PassedClients, type RelayContext } from '../../contract/passed-clients.ts'
+import { type AmqpModel, amqpModel } from '../model/amqp-model.ts'
 
 /** What the connections of each `HostGateway` share. */
 export interface HostParts {
   readonly broker: Broker
+  readonly amqp: AmqpModel
   readonly access: AccessControl
   readonly turn: Turn
   readonly log: Logger
@@ -40,7 +42,11 @@ export abstract class HostGateway<Peer extends HostPeer, Own extends object> imp
     const { access, broker, budget, turn } = context
     const { host } = broker
     this.parts = {
-      ...{ ...own, access, broker, turn },
+      ...own,
+      access,
+      broker,
+      turn,
+      amqp: broker.feature(amqpModel),
       log: new SparseLog(host.log, host.clock),
       ignored: new IgnoredLog(host.log),
       passed: new PassedClients(context),

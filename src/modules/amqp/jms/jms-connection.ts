@@ -1,10 +1,11 @@
 import { ANONYMOUS, type HostLogin, type Proof } from '../../../access/host-login.ts'
 import { isBusy, messageOf } from '../../../base/errors.ts'
 import type { Connection } from '../../../base/host.ts'
-import { DEFAULT_HOST } from '../model/types/definitions.ts'
 import { PeerConnection } from '../../../transport/peer-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import { checkEntry, logInAt, whenServing } from '../connections/host-entry.ts'
+import { amqpModel } from '../model/amqp-model.ts'
+import { DEFAULT_HOST } from '../model/types/definitions.ts'
 import { JmsClient } from './client/jms-client.ts'
 import type { ClientPeer, JmsParts } from './model/parts.ts'
 import { Refusal, refusalOf } from './model/refusal.ts'
@@ -145,9 +146,12 @@ export abstract class JmsConnection<Token> extends PeerConnection implements Cli
     if (broker.role.isSlave) throw new Refusal('unavailable', 'this broker is a slave; connect to its master')
     await whenServing(broker, this)
     if (this.isOver) return undefined
-    const host = greeting.host && broker.hostDirectory.has(greeting.host) ? greeting.host : DEFAULT_HOST
+    const host =
+      greeting.host && broker.feature(amqpModel).hostDirectory.has(greeting.host)
+        ? greeting.host
+        : DEFAULT_HOST
     checkEntry(broker, login, host, 'connect')
-    const group = broker.hostDirectory.elsewhere(host)
+    const group = broker.feature(amqpModel).hostDirectory.elsewhere(host)
     const ending = group === undefined && JmsClient.displace(this.parts, login, { ...greeting, host })
     if (ending) return ending.then(() => this.enter(login, greeting, replay))
     try {

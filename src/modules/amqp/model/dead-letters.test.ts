@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { TEST_FORMAT, TestHosts } from '../test-kit/test-hosts.ts'
 import { OPERATOR } from './types/clients.ts'
 import type { Table } from './types/table.ts'
-import { TEST_FORMAT, TestHosts } from '../test-kit/test-hosts.ts'
 
 const to = (queue: string): Table => ({ 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': queue })
 

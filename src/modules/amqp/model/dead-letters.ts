@@ -2,10 +2,10 @@ import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { NO_KEYS, QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { DeathFacts, DeathReason } from '../../../broker/queues/model/queue-rules.ts'
 import { deadLetterQueueFor, originOf } from './jms-dead-letters.ts'
+import { RouteFinder } from './route-finder.ts'
 import { OPERATOR } from './types/clients.ts'
 import type { Death } from './types/message-format.ts'
 import { isList, isTable, type Table, type Value } from './types/table.ts'
-import { RouteFinder } from './route-finder.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
 const REASONS: Readonly<Record<DeathReason, Death['reason']>> = {

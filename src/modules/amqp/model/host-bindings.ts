@@ -1,15 +1,15 @@
-import { isTempTopicKey } from './jms-message/destination.ts'
 import { bindingBytesOf } from './estimates.ts'
 import { type HostExchanges, refuseDefault } from './host-exchanges.ts'
 import type { HostQueues } from './host-queues.ts'
 import type { HostState } from './host-state.ts'
-import type { BindingRow } from './types/change.ts'
-import type { Actor } from './types/clients.ts'
-import type { Binding, DestinationKind } from './types/definitions.ts'
+import { isTempTopicKey } from './jms-message/destination.ts'
 import { bindingOf, type Link, rowOf } from './routing/binding-graph.ts'
 import { routingOf } from './routing/exchange-types.ts'
 import { checkFilter, FILTER_ARGUMENTS } from './routing/link-filter.ts'
 import { checkName, storedText } from './rules/value-checks.ts'
+import type { BindingRow } from './types/change.ts'
+import type { Actor } from './types/clients.ts'
+import type { Binding, DestinationKind } from './types/definitions.ts'
 
 /** The bindings of a virtual host, without the implicit ones of the default exchange. */
 export class HostBindings {

@@ -1,11 +1,11 @@
 import { pushAll } from '../../../base/lists.ts'
 import { exchangeBytesOf } from './estimates.ts'
 import type { HostState } from './host-state.ts'
+import { routingOf } from './routing/exchange-types.ts'
+import { checkEquivalent, checkExchangeArgument, checkNewName, storedText } from './rules/value-checks.ts'
 import { type AppliedPolicies, DELAYED_TYPE, type ExchangeDefinition } from './types/definitions.ts'
 import { HostError, titleOf, unmet } from './types/host-error.ts'
 import { type Table, tableOf } from './types/table.ts'
-import { routingOf } from './routing/exchange-types.ts'
-import { checkEquivalent, checkExchangeArgument, checkNewName, storedText } from './rules/value-checks.ts'
 
 const COMPARED = ['type', 'durable', 'auto_delete', 'internal', 'alternate-exchange']
 

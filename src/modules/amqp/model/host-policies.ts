@@ -1,11 +1,11 @@
 import { policyBytesOf } from './estimates.ts'
 import type { HostState } from './host-state.ts'
-import type { Change, PolicyKind } from './types/change.ts'
-import type { Policy } from './types/definitions.ts'
-import { isEqual, NO_FIELDS, type Table } from './types/table.ts'
 import { inertSettings } from './rules/inert-settings.ts'
 import { hasJmsSetting, namesOwnQueues } from './rules/jms-rules.ts'
 import { checkPolicy, type PolicyTarget } from './rules/policy-list.ts'
+import type { Change, PolicyKind } from './types/change.ts'
+import type { Policy } from './types/definitions.ts'
+import { isEqual, NO_FIELDS, type Table } from './types/table.ts'
 
 /** A policy may grow by this much in a full broker too, so that an operator can add a limit to it. */
 const SMALL_CHANGE_BYTES = 1024

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { TestHosts, testMessage } from '../test-kit/test-hosts.ts'
+import { hashOf } from './routing/text-hash.ts'
+import { storedText } from './rules/value-checks.ts'
 import { OPERATOR } from './types/clients.ts'
 import { SELECTOR_ARGUMENT } from './types/jms-format.ts'
 import { NEEDS_SYNC, REFUSED, ROUTED } from './types/outcome.ts'
 import type { Table } from './types/table.ts'
-import { hashOf } from './routing/text-hash.ts'
-import { storedText } from './rules/value-checks.ts'
-import { TestHosts, testMessage } from '../test-kit/test-hosts.ts'
 
 describe('HostPublisher', () => {
   it('takes the further keys of a reply to a temporary topic as names of queues', (t) => {

@@ -3,13 +3,13 @@ import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { HostExchanges } from './host-exchanges.ts'
 import type { HostState } from './host-state.ts'
+import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
 import { type Actor, OPERATOR } from './types/clients.ts'
 import type { ExchangeDefinition } from './types/definitions.ts'
 import { HostError, titleOf } from './types/host-error.ts'
 import { recordBytesMax } from './types/host-extension.ts'
 import { DEFAULT_FORMAT } from './types/message-format.ts'
 import { REFUSED } from './types/outcome.ts'
-import { type BindingFilter, RouteFinder, type Sender } from './route-finder.ts'
 
 /** The engine stores a transaction at once, and takes this much and one more message. */
 export const TRANSACTION_BYTES_MAX = 16 * 1024 * 1024

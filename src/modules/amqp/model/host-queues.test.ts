@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { TestHosts, testConnection } from '../test-kit/test-hosts.ts'
+import { inertSettings } from './rules/inert-settings.ts'
 import { OPERATOR } from './types/clients.ts'
 import type { Table } from './types/table.ts'
-import { inertSettings } from './rules/inert-settings.ts'
-import { TestHosts, testConnection } from '../test-kit/test-hosts.ts'
 
 const QUORUM = { 'x-queue-type': 'quorum' }
 const hold = (): void => undefined

@@ -5,11 +5,6 @@ import { queueBytesOf } from '../../../broker/queues/model/queue-state.ts'
 import type { Receiver, Subscription, Taker } from '../../../broker/queues/model/receiver.ts'
 import type { QueueEngine } from '../../../broker/queues/queue-engine.ts'
 import type { HostState } from './host-state.ts'
-import { type Actor, type ConsumerOptions, OPERATOR } from './types/clients.ts'
-import type { AppliedPolicies, QueueDefinition, QueueType } from './types/definitions.ts'
-import { HostError, titleOf, unmet } from './types/host-error.ts'
-import type { Streams } from './types/host-extension.ts'
-import type { Table } from './types/table.ts'
 import { QueueOwners } from './queue-owners.ts'
 import { EffectiveRules } from './rules/effective-rules.ts'
 import { hasJmsSetting, namesOwnQueues } from './rules/jms-rules.ts'
@@ -23,6 +18,11 @@ import {
   unappliedArguments,
 } from './rules/queue-arguments.ts'
 import { checkNewName, storedText } from './rules/value-checks.ts'
+import { type Actor, type ConsumerOptions, OPERATOR } from './types/clients.ts'
+import type { AppliedPolicies, QueueDefinition, QueueType } from './types/definitions.ts'
+import { HostError, titleOf, unmet } from './types/host-error.ts'
+import type { Streams } from './types/host-extension.ts'
+import type { Table } from './types/table.ts'
 
 export interface DeleteConditions {
   readonly ifUnused?: boolean

@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { textOf } from '../../../broker/test-kit/test-queues.ts'
+import { TEST_FORMAT, TestHosts, testMessage } from '../test-kit/test-hosts.ts'
 import { OPERATOR } from './types/clients.ts'
 import type { Table } from './types/table.ts'
-import { TEST_FORMAT, TestHosts, testMessage } from '../test-kit/test-hosts.ts'
 
 const [QUEUE, SUBSCRIPTION] = [{ 'x-jms': 'queue' }, { 'x-jms': 'subscription' }]
 const DLQ = 'ActiveMQ.DLQ'

@@ -1,9 +1,9 @@
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { DeathFacts, DeathReason } from '../../../broker/queues/model/queue-rules.ts'
+import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from './rules/jms-rules.ts'
 import { JMS_ARGUMENT, ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from './types/jms-format.ts'
 import { DEFAULT_FORMAT, type HeaderValue } from './types/message-format.ts'
-import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from './rules/jms-rules.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
 const PERSISTENT = 2

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { STRANGER, TestBridge } from '../../bridge/test-kit/test-bridge.ts'
 import { largestChange } from '../../../broker/test-kit/test-queues.ts'
-import { OPERATOR } from './types/clients.ts'
+import { STRANGER, TestBridge } from '../../bridge/test-kit/test-bridge.ts'
 import { TestHosts, testConnection } from '../test-kit/test-hosts.ts'
+import { OPERATOR } from './types/clients.ts'
 
 const KEYS = Array.from({ length: 10_000 }, (_, index) => String(index + 1))
 

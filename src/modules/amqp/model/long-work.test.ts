@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { OPERATOR } from './types/clients.ts'
 import { TestHosts } from '../test-kit/test-hosts.ts'
+import { OPERATOR } from './types/clients.ts'
 
 const COUNT = 10_000
 

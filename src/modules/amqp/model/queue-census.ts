@@ -1,10 +1,11 @@
-import type { QueueAmounts, QueueFigures, QueueReport } from './types/host-reports.ts'
+import { ReportSlices } from '../../../broker/admin/reports/report-page.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { pageOf } from './listing.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { QueueStatus } from '../../../broker/queues/model/queue-counts.ts'
 import { RECOVERED_PREFIX } from '../../../broker/queues/term.ts'
-import { ReportSlices } from '../../../broker/admin/reports/report-page.ts'
+import { amqpModel } from './amqp-model.ts'
+import { pageOf } from './listing.ts'
+import type { QueueAmounts, QueueFigures, QueueReport } from './types/host-reports.ts'
 
 /** Only so many queues get series of metrics, alerts and findings. */
 export const LARGEST_MAX = 1000
@@ -14,7 +15,8 @@ export const LARGEST_MAX = 1000
  * @throws MqError busy if the broker stops meanwhile
  */
 export async function queueCensus(broker: Broker): Promise<QueueReport> {
-  const { hosts, queues } = broker
+  const { queues } = broker
+  const { hosts } = broker.feature(amqpModel)
   const sums = { queueCount: 0, ready: 0, unacked: 0, bytes: 0, consumers: 0, blockedCount: 0 }
   function* counted(): Generator<{ queue: Queue; rank: number }> {
     for (const queue of queues.isServing ? queues.all() : []) {

@@ -4,11 +4,12 @@ import { RELEASE } from '../../../base/release.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { Delivery, Receiver } from '../../../broker/queues/model/receiver.ts'
-import { BrokerFixture, testHost } from '../../../broker/test-kit/broker-fixture.ts'
+import { testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { TestReceiver, textOf } from '../../../broker/test-kit/test-queues.ts'
-import { OPERATOR } from './types/clients.ts'
-import { findingRuleChanges } from './rule-changes.ts'
+import { ModuleFixture } from '../../test-kit/module-fixture.ts'
 import { TEST_FORMAT, TestHosts, testMessage } from '../test-kit/test-hosts.ts'
+import { findingRuleChanges } from './rule-changes.ts'
+import { OPERATOR } from './types/clients.ts'
 
 const [QUORUM, JMS] = [{ 'x-queue-type': 'quorum' }, { 'x-jms': 'queue' }]
 const DLQ = 'ActiveMQ.DLQ'
@@ -57,9 +58,9 @@ class Scene extends TestHosts {
 
 async function atLevel11(t: TestContext): Promise<Scene> {
   const host = testHost()
-  const old = BrokerFixture.open({ host: { ...host, release: { ...RELEASE, level: 11 } } })
+  const old = ModuleFixture.open({ host: { ...host, release: { ...RELEASE, level: 11 } } })
   await old.clock.advanceUntilSettled(old.close(), 60_000)
-  return new Scene(t, BrokerFixture.open({ host }))
+  return new Scene(t, ModuleFixture.open({ host }))
 }
 
 describe('a changed message-ttl', () => {

@@ -3,10 +3,10 @@ import { MqError } from '../../../base/errors.ts'
 import type { Steps } from '../../../base/steps.ts'
 import { mayOverflow } from '../../../broker/queues/delivery/expiry.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
-import { titleOf } from './types/host-error.ts'
-import { textOf } from './types/table.ts'
 import type { EffectiveRules } from './rules/effective-rules.ts'
 import { deadLetterQueueOf } from './rules/jms-rules.ts'
+import { titleOf } from './types/host-error.ts'
+import { textOf } from './types/table.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
 /** The list must fit into the header of a response. */

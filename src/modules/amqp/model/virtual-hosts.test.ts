@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { QUEUES_TOPIC } from '../../../protocol/model/names.ts'
 import { JOURNAL_QUEUE_ID } from '../../../broker/queues/journal/queue-topic.ts'
-import { OPERATOR } from './types/clients.ts'
+import { QUEUES_TOPIC } from '../../../protocol/model/names.ts'
 import { TestHosts, testConnection, testMessage } from '../test-kit/test-hosts.ts'
+import { amqpModel } from './amqp-model.ts'
+import { OPERATOR } from './types/clients.ts'
 
 describe('VirtualHosts', () => {
   it('has the default host and its exchanges without a record', async (t) => {
@@ -43,9 +44,9 @@ describe('VirtualHosts', () => {
       '/',
       testConnection((reason) => events.push(reason)),
     )
-    test.fixture.broker.hostDirectory.onDeleted((name) => events.push(name))
+    test.fixture.broker.feature(amqpModel).hostDirectory.onDeleted((name) => events.push(name))
     test.bind('amq.fanout', test.queue('q').name)
-    assert.ok(await test.fixture.broker.hostDirectory.delete('/'))
+    assert.ok(await test.fixture.broker.feature(amqpModel).hostDirectory.delete('/'))
     assert.deepEqual(events, ["vhost '/' is deleted", '/'])
     assert.throws(() => old.publisher.publish(testMessage('', ['q']), OPERATOR), { reason: 'notFound' })
     for (let count = 0; (test.fixture.broker.queues.exactBases?.spareBase ?? 0) < 5; count++) {

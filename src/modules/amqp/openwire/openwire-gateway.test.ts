@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { amqpModel } from '../model/amqp-model.ts'
 import { OPERATOR } from '../model/types/clients.ts'
 import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../model/types/jms-format.ts'
-import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import {
   ACKS,
   CONSUMER_CONTROL,
@@ -110,7 +111,7 @@ test('closing a session fails no message that another of its consumers has only 
 test('a dead letter of another protocol has its original destination', async (t) => {
   const site = await TestOpenWire.open(t)
   const client = await site.connect('a')
-  const { hosts } = site.test.broker
+  const { hosts } = site.test.broker.feature(amqpModel)
   const properties = new Map([ORIGINAL_ADDRESS, ORIGINAL_QUEUE].map((name) => [name, 'q'.repeat(99)]))
   hosts.formats.addJms({
     id: 99,

@@ -2,7 +2,6 @@ import { dialedAddress, integer } from '../../../base/setting.ts'
 import type { Protocol } from '../../contract/protocol.ts'
 import { dialectOf, type JmsPort, serviceOf } from '../jms/jms-port.ts'
 import { jmsSettings } from '../jms/model/settings.ts'
-import { openWireState } from './format/openwire-format.ts'
 
 const settings = {
   advertisedOpenwireAddress: dialedAddress(
@@ -42,7 +41,6 @@ export const openwire: Protocol<typeof settings> = {
   atFollower: 'proxy',
   crossesGroups: true,
   awaitsCommits: true,
-  features: [openWireState],
   start: (service) =>
     serviceOf(PORT, service, async () => {
       const { openWireGateway } = await import('./gateway-code.ts')

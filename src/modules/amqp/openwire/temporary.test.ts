@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { HostPermit } from '../model/access/host-permit.ts'
 import { fullPermission, NO_GRANTS } from '../../../auth/host-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
 import { HostSession } from '../jms/client/host-session.ts'
+import { HostPermit } from '../model/access/host-permit.ts'
+import { amqpModel } from '../model/amqp-model.ts'
 import { DESTINATION_INFO, REMOVE_INFO } from './codec/commands.ts'
 import { TestOpenWire } from './test-kit/test-openwire.ts'
 
@@ -38,7 +39,7 @@ for (const kind of ['tempQueue', 'tempTopic'] as const)
 test('no client can create a name that the broker gives to temporary destinations', async (t) => {
   const site = await TestOpenWire.open(t)
   const client = await site.connect('a')
-  const [session] = site.test.broker.jms.holders.values()
+  const [session] = site.test.broker.feature(amqpModel).jms.holders.values()
   assert.ok(session instanceof HostSession)
   const ended = session.destinations.createTemporary('tempQueue')
   session.destinations.delete(ended)

@@ -108,7 +108,7 @@ describe('a STOMP connection', () => {
     it(`waits for its ${direction} quota, and keeps the order`, async (t) => {
       const stomp = await TestStomp.open(t)
       const client = await stomp.subscriber(Q)
-      stomp.test.broker.setQuotas(`${direction} client:guest 2/s`)
+      stomp.test.broker.quotas.setRules(`${direction} client:guest 2/s`)
       client.publish(Q, 'abcdefghij')
       await stomp.pass(1)
       assert.ok(client.frames.length < 8)

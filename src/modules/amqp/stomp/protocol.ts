@@ -1,6 +1,5 @@
 import type { Protocol } from '../../contract/protocol.ts'
 import { dialectOf, type JmsPort, serviceOf } from '../jms/jms-port.ts'
-import { stompFormat } from './codec/stomp-format.ts'
 import { stompSettings } from './settings.ts'
 
 const port: JmsPort = {
@@ -30,15 +29,6 @@ export const stomp: Protocol<typeof stompSettings> = {
   atFollower: 'proxy',
   crossesGroups: true,
   awaitsCommits: true,
-  features: [
-    {
-      name: 'stomp',
-      create(broker) {
-        broker.hosts.formats.addJms(stompFormat)
-        return {}
-      },
-    },
-  ],
   start: (service) =>
     serviceOf(port, service, async () => {
       const { StompGateway } = await import('./gateway-code.ts')

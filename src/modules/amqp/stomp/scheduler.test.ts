@@ -3,9 +3,11 @@ import { describe, it } from 'node:test'
 import { fullPermission, NO_GRANTS } from '../../../auth/host-grants.ts'
 import { saltedHashOf } from '../../../auth/salted-hash.ts'
 import { RELEASE } from '../../../base/release.ts'
-import { countDelays } from '../../rocketmq/model/admin/pending-delays.ts'
-import { OPERATOR } from '../model/types/clients.ts'
 import { messageWith } from '../../../broker/test-kit/test-queues.ts'
+import { bridgeModel } from '../../bridge/model/topic-bridge.ts'
+import { countDelays } from '../../rocketmq/model/admin/pending-delays.ts'
+import { amqpModel } from '../model/amqp-model.ts'
+import { OPERATOR } from '../model/types/clients.ts'
 import { stompFormat, storedHead } from './codec/stomp-format.ts'
 import type { TestHeaders, TestStompClient } from './test-kit/test-client.ts'
 import { TestStomp } from './test-kit/test-stomp.ts'
@@ -41,19 +43,19 @@ describe('the scheduler', () => {
     remove(client, 'b')
     await stomp.expect(client, 'RECEIPT r')
     assert.equal(mock.callCount(), 0)
-    assert.ok(broker.bridge.delays.sends.memoryBytes > 0)
+    assert.ok(broker.feature(bridgeModel).delays.sends.memoryBytes > 0)
     await expectJobs(stomp, client, 'ac')
     await stomp.pass(21)
     await stomp.expect(client, 'a', 'c')
     remove(client, 'a')
     await stomp.expect(client, 'RECEIPT r')
-    assert.equal(broker.bridge.delays.sends.memoryBytes, 0)
+    assert.equal(broker.feature(bridgeModel).delays.sends.memoryBytes, 0)
   })
 
   it('lists a job without sending it to its further routing keys', async (t) => {
     const stomp = await TestStomp.open(t)
     const [client, other] = [await stomp.subscriber(Q), await stomp.subscriber('/queue/other')]
-    const { hosts } = stomp.test.broker
+    const { hosts } = stomp.test.broker.feature(amqpModel)
     const message = messageWith('a', {
       key: 'q',
       moreKeys: ['other'],
@@ -90,7 +92,8 @@ describe('the scheduler', () => {
 
   it('stays in its virtual host, whose deletion removes the cancellations', async (t) => {
     const stomp = await TestStomp.open(t)
-    const { bridge, hosts } = stomp.test.broker
+    const bridge = stomp.test.broker.feature(bridgeModel)
+    const { hosts } = stomp.test.broker.feature(amqpModel)
     hosts.put('other')
     const [client, other] = [await stomp.subscriber(Q), await stomp.subscriber(Q, {}, { host: 'other' })]
     client.publish(Q, 'a', LATER)
@@ -133,7 +136,7 @@ describe('the scheduler', () => {
     request(client, 'REMOVEALL')
     await stomp.expect(client, 'RECEIPT r')
     await stomp.pass(21)
-    const { queues } = stomp.test.broker.hosts.get('/')
+    const { queues } = stomp.test.broker.feature(amqpModel).hosts.get('/')
     const filled = [...queues.all()].filter((queue) => queues.statusOf(queue).ready > 0)
     assert.deepEqual(
       filled.map(({ name }) => name),
@@ -168,7 +171,7 @@ describe('the scheduler', () => {
     request(client, 'REMOVEALL', { destination, ACTION_START_TIME: stomp.clock.nowMs() + 60_000 })
     await stomp.expect(client, 'RECEIPT r')
     await expectJobs(stomp, client, 'a')
-    assert.equal(stomp.test.broker.hosts.get('/').queues.find(destination), undefined)
+    assert.equal(stomp.test.broker.feature(amqpModel).hosts.get('/').queues.find(destination), undefined)
   })
 
   it('cancels nothing while a replica could not read that', async (t) => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { amqpModel } from '../model/amqp-model.ts'
 import { VERSIONS } from './codec/headers.ts'
 import { TestStomp } from './test-kit/test-stomp.ts'
 
@@ -49,7 +50,7 @@ describe('STOMP messages', () => {
       priority: 0,
       definition: { 'jms-priorities': true },
     }
-    stomp.test.broker.hosts.get('/').policies.put(policy)
+    stomp.test.broker.feature(amqpModel).hosts.get('/').policies.put(policy)
     const sender = await stomp.connect()
     sender.publish(Q, ['low'], { priority: 1, expires: 0 })
     sender.publish(Q, ['usual'], { expires: stomp.clock.nowMs() + 60_000 })

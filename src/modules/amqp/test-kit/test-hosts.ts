@@ -3,7 +3,8 @@ import type { TestContext } from 'node:test'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import type { Delivery, Subscription } from '../../../broker/queues/model/receiver.ts'
-import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../test-kit/module-fixture.ts'
+import { amqpModel } from '../model/amqp-model.ts'
 import { type Actor, type ConsumerOptions, type HostConnection, OPERATOR } from '../model/types/clients.ts'
 import type { Binding, ExchangeDefinition, Policy, QueueDefinition } from '../model/types/definitions.ts'
 import type { MessageFormat, MessageProperties } from '../model/types/message-format.ts'
@@ -49,16 +50,16 @@ export function testConnection(force: (reason: string) => void = () => undefined
 
 /** A broker, with short forms of the operations on its default host. */
 export class TestHosts {
-  fixture: BrokerFixture
+  fixture: ModuleFixture
 
-  constructor(t: Pick<TestContext, 'after'>, fixture = BrokerFixture.open()) {
+  constructor(t: Pick<TestContext, 'after'>, fixture = ModuleFixture.open()) {
     this.fixture = fixture
     this.hosts.formats.add(TEST_FORMAT)
     t.after(() => this.#close())
   }
 
   get hosts(): VirtualHosts {
-    return this.fixture.broker.hosts
+    return this.fixture.broker.feature(amqpModel).hosts
   }
 
   get host(): VirtualHost {
@@ -121,10 +122,10 @@ export class TestHosts {
 
   async restart(): Promise<void> {
     await this.#close()
-    await this.continueWith(BrokerFixture.open({ host: this.fixture.host }))
+    await this.continueWith(ModuleFixture.open({ host: this.fixture.host }))
   }
 
-  protected async continueWith(fixture: BrokerFixture): Promise<void> {
+  protected async continueWith(fixture: ModuleFixture): Promise<void> {
     this.fixture = fixture
     this.hosts.formats.add(TEST_FORMAT)
     assert.ok(await this.fixture.clock.advanceUntil(() => this.fixture.broker.queues.isServing, 10_000))

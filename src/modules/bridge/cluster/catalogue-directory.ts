@@ -1,16 +1,16 @@
-import type { Directory, OutboxTarget, SharedTopic } from '../model/groups/group-parts.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { idOf } from '../../../broker/tables/metadata/topic-ids.ts'
 import type { Topic } from '../../../broker/tables/metadata/topic-table.ts'
-import { DISPUTES, disputeKey } from '../../../protocol/catalogue/disputes.ts'
+import { DISPUTES } from '../../../protocol/catalogue/disputes.ts'
 import { CLOSED_GROUPS } from '../../../protocol/catalogue/drains.ts'
-import { DEFAULT_HOST, HOSTS } from '../../../protocol/catalogue/hosts.ts'
+import { DEFAULT_HOST_DISPUTE } from '../../../protocol/catalogue/hosts.ts'
 import { idOfShare, TOPICS, type TopicEntry } from '../../../protocol/catalogue/topics.ts'
 import { groupOfTopic, PUBLIC_STREAM_PREFIX } from '../../../protocol/model/names.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
+import type { Directory, OutboxTarget, SharedTopic } from '../model/groups/group-parts.ts'
+import { bridgeModel } from '../model/topic-bridge.ts'
 
 /** The groups in this dispute have a default host, and sessions, of their own. */
-export const DEFAULT_HOST_DISPUTE = disputeKey(HOSTS.name, DEFAULT_HOST)
 
 /** Describes the topics of a broker's copy for the bridge. */
 export class CatalogueDirectory implements Directory {
@@ -40,7 +40,7 @@ export class CatalogueDirectory implements Directory {
   }
 
   local(name: string, id: string): Topic | undefined {
-    const topic = this.#broker.bridge.access.ordinary(name)
+    const topic = this.#broker.feature(bridgeModel).access.ordinary(name)
     return topic && idOf(topic) === id && !this.#broker.mappings.get(name) ? topic : undefined
   }
 

@@ -1,10 +1,12 @@
 import { messageOf } from '../../../base/errors.ts'
 import { inTime } from '../../../base/in-time.ts'
 import { setNewest } from '../../../base/newest.ts'
-import type { TopicSpread } from '../model/types/bridge-parts.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { GROUPS } from '../../../protocol/catalogue/groups.ts'
 import type { Placements } from '../../../cluster/placements.ts'
+import { GROUPS } from '../../../protocol/catalogue/groups.ts'
+import { mqttModel } from '../../mqtt/model/mqtt-model.ts'
+import { bridgeModel } from '../model/topic-bridge.ts'
+import type { TopicSpread } from '../model/types/bridge-parts.ts'
 
 /** How long a client waits for the NameServers. After that, their last result holds. */
 const WAIT_MS_MAX = 1000
@@ -79,10 +81,9 @@ export class OutsideQueues implements TopicSpread {
   refuse(topic: string): string {
     const reason = this.#problemOf(topic)
     setNewest(this.#refused, topic, true, REFUSED_MAX)
-    this.#broker.bridge.access.parts.log.warn(
-      { topic, reason },
-      'refused a subscriber that would miss messages',
-    )
+    this.#broker
+      .feature(bridgeModel)
+      .access.parts.log.warn({ topic, reason }, 'refused a subscriber that would miss messages')
     return reason
   }
 
@@ -100,7 +101,8 @@ export class OutsideQueues implements TopicSpread {
 
   /** Each broker has a system topic with its own name. */
   #mayBeOutside(name: string): boolean {
-    const { bridge, topics } = this.#broker
+    const { topics } = this.#broker
+    const bridge = this.#broker.feature(bridgeModel)
     if (this.#outsiders.length === 0 || this.#outsiders.includes(name) || topics.isSystem(name)) return false
     return this.#topics.has(name) || bridge.access.destination(name) !== undefined
   }
@@ -111,7 +113,9 @@ export class OutsideQueues implements TopicSpread {
   }
 
   async #round(): Promise<void> {
-    const { bridge, queues, sessions, topics } = this.#broker
+    const { queues, topics } = this.#broker
+    const bridge = this.#broker.feature(bridgeModel)
+    const { sessions } = this.#broker.feature(mqttModel)
     const hasAudience = queues.isServing && (bridge.exchange.hasBindings || sessions.counts.subscriptions > 0)
     if (hasAudience) await this.#list()
     // a NameServer can refuse to list its topics

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { textOf } from '../../../broker/test-kit/test-queues.ts'
+import { cleanLog } from '../../../broker/test-kit/test-reclaim.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import { TEST_FORMAT } from '../../amqp/test-kit/test-hosts.ts'
 import { CommittedRecords } from '../../rocketmq/model/import/committed-records.ts'
 import { TestPops } from '../../rocketmq/test-kit/test-pops.ts'
-import { textOf } from '../../../broker/test-kit/test-queues.ts'
-import { cleanLog } from '../../../broker/test-kit/test-reclaim.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
 import { dueTopicOf } from './topics/host-topics.ts'
 
@@ -110,7 +110,7 @@ describe('delayed exchanges', () => {
     delay(test, 1000)
     await test.pass(100)
     t.mock.getter(store, 'refusal', () => 'the disk is full')
-    t.mock.method(store, 'passDue', () => assert.fail('the disk is full'))
+    t.mock.method(store, 'withPriority', () => assert.fail('the disk is full'))
     await test.pass(1500)
     timers.clockSet(0)
     const first = await test.fixture.clock.advanceUntilSettled(timers.retainFrom(store.log.end), 1000)
@@ -128,7 +128,13 @@ describe('delayed exchanges', () => {
     delay(test, 1000)
     await test.pass(2000)
     const { end } = store.log
-    assert.equal(await test.fixture.clock.advanceUntilSettled(store.waitingFrom(end, true), 1000), end)
+    assert.equal(
+      await test.fixture.clock.advanceUntilSettled(
+        store.owner.waitingFrom?.(end, true) ?? assert.fail(),
+        1000,
+      ),
+      end,
+    )
   })
 
   it('count a due message that may not enter its only destination', async (t) => {
@@ -143,7 +149,7 @@ describe('delayed exchanges', () => {
 
   it('hide waiting messages from the readers of timers, and drop them with the exchange', async (t) => {
     const test = declare(new TestBridge(t))
-    const { bridge, messages, store } = test.broker
+    const { messages, store } = test.broker
     const position = store.log.end
     delay(test, 1000)
     await test.pass(0)
@@ -156,7 +162,7 @@ describe('delayed exchanges', () => {
       0,
     )
     test.host.exchanges.delete('later')
-    assert.equal(bridge.delays.isUsed, false)
+    assert.equal(test.broker.timers.usesDurable, false)
     delay(declare(test), 2000)
     await test.pass(3000)
     assert.deepEqual(await test.bodies('q'), ['2000'])

@@ -7,9 +7,10 @@ import { type FeedPoll, type OutboxBatch, POLL_FEEDS } from '../../../protocol/p
 import type { PeerCall } from '../../../protocol/peer/peer-call.ts'
 import type { Outcome } from '../../../store/test-kit/test-crash.ts'
 import { TEST_FORMAT } from '../../amqp/test-kit/test-hosts.ts'
+import { TestBridge } from '../test-kit/test-bridge.ts'
 import { GroupBridge } from './groups/group-bridge.ts'
 import type { Directory, SharedTopic } from './groups/group-parts.ts'
-import { TestBridge } from '../test-kit/test-bridge.ts'
+import { bridgeModel } from './topic-bridge.ts'
 
 type Side = 'home' | 'far'
 
@@ -62,7 +63,8 @@ class Pair {
   }
 
   #attach(side: Side): void {
-    const { bridge, settings, topics } = this[side].broker
+    const { settings, topics } = this[side].broker
+    const bridge = this[side].broker.feature(bridgeModel)
     Object.assign(settings, { brokerName: side })
     const directory: Directory = {
       isJoined: true,

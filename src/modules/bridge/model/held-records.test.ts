@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { isBusy, MqError } from '../../../base/errors.ts'
+import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { QUEUES_TOPIC } from '../../../protocol/model/names.ts'
 import { LOCAL_MARK } from '../../../protocol/model/remote-storage.ts'
 import { OPERATOR } from '../../amqp/model/types/clients.ts'
 import { testMessage } from '../../amqp/test-kit/test-hosts.ts'
-import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
-import { HELD_RECORDS } from './records/held-records.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
+import { HELD_RECORDS } from './records/held-records.ts'
+import { bridgeModel } from './topic-bridge.ts'
 import { streamTopicOf } from './topics/host-topics.ts'
 
 const SHARES = Array.from({ length: 21 }, (_, index) => index / 20)
@@ -72,7 +73,7 @@ describe('records in topics and streams', () => {
     for (const isLocal of [false, true]) {
       const test = new TestBridge(t)
       const { policies, store } = test.fixture.broker
-      store.hasTieredGroup = () => true
+      store.owner.hasTieredGroup = () => true
       test.fixture.topic('orders', 1)
       if (isLocal) policies.set('orders', new Map([[LOCAL_MARK, 'true']]))
       await test.pass(1000)
@@ -167,7 +168,7 @@ describe('records in topics and streams', () => {
 
   it('wait for a topic that fails, without holding up others', async (t) => {
     const test = await opened(t)
-    const { writer } = test.broker.bridge.access
+    const { writer } = test.broker.feature(bridgeModel).access
     const append = writer.append.bind(writer)
     const { mock } = t.mock.method(writer, 'append', (...args: Parameters<typeof append>) => {
       if (args[0].name === 'orders') throw new MqError('storeUnreadable', 'the folder is unreadable')

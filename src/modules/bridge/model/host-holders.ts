@@ -1,6 +1,6 @@
-import type { VirtualHosts } from '../../amqp/model/virtual-hosts.ts'
-import type { SpaceHolder } from '../../../broker/tables/lifecycle/broker-feature.ts'
 import { localBytesOf, type TopicSizes } from '../../../broker/retention/topic-sizes.ts'
+import type { SpaceHolder } from '../../../broker/tables/lifecycle/broker-feature.ts'
+import type { VirtualHosts } from '../../amqp/model/virtual-hosts.ts'
 import { privateStreamTopicOf, streamTopicOf } from './topics/host-topics.ts'
 
 /** The queues and streams of AMQP and JMS clients. See `BrokerFeature.holders`. */

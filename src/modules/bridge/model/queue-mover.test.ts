@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { MoveResult } from './queue-mover.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
+import type { MoveResult } from './queue-mover.ts'
+import { bridgeModel } from './topic-bridge.ts'
 
 function move(test: TestBridge, topic: string, countMax?: number): Promise<MoveResult> {
   return test.fixture.clock.advanceUntilSettled(
-    test.broker.bridge.mover.move(test.queue('q'), topic, countMax),
+    test.broker.feature(bridgeModel).mover.move(test.queue('q'), topic, countMax),
     5000,
   )
 }

@@ -1,10 +1,10 @@
 import { MqError } from '../../../base/errors.ts'
-import { titleOf, unmet } from '../../amqp/model/types/host-error.ts'
-import { declarationOf } from '../../amqp/model/rules/queue-arguments.ts'
 import type { Queue } from '../../../broker/queues/model/queue.ts'
 import type { Taker } from '../../../broker/queues/model/receiver.ts'
-import type { Destination } from './types/other-groups.ts'
+import { declarationOf } from '../../amqp/model/rules/queue-arguments.ts'
+import { titleOf, unmet } from '../../amqp/model/types/host-error.ts'
 import type { TopicAccess } from './topics/topic-access.ts'
+import type { Destination } from './types/other-groups.ts'
 
 /** Limits of one call, so that its request gets a response in time. */
 const COUNT_MAX = 1024

@@ -1,18 +1,20 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { textOf } from '../../../broker/test-kit/test-queues.ts'
+import { sortEarly } from '../../../broker/test-kit/test-reclaim.ts'
 import { OPERATOR } from '../../amqp/model/types/clients.ts'
 import type { MessageFormat, MessageProperties } from '../../amqp/model/types/message-format.ts'
 import { ROUTED, syncNeedOf } from '../../amqp/model/types/outcome.ts'
 import { TEST_FORMAT, testMessage } from '../../amqp/test-kit/test-hosts.ts'
+import { mqttModel } from '../../mqtt/model/mqtt-model.ts'
 import type { SessionLink } from '../../mqtt/model/types/client.ts'
 import { mayReadOrigin } from '../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../mqtt/model/types/names.ts'
 import { type Qos, qosOf } from '../../mqtt/model/types/options.ts'
 import { PERMIT_ALL, type SessionPermit } from '../../mqtt/model/types/permit.ts'
-import { textOf } from '../../../broker/test-kit/test-queues.ts'
-import { sortEarly } from '../../../broker/test-kit/test-reclaim.ts'
 import { readMappings } from '../../mqtt/model/types/topic-mappings.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
+import { bridgeModel } from './topic-bridge.ts'
 
 const OPTIONS = { qos: 2, isNoLocal: false, keepsRetain: false, retainHandling: 0, identifier: 0 } as const
 const REQUEST = {
@@ -57,7 +59,9 @@ function device(test: TestBridge, filter = 'none', limits: Partial<SessionPermit
     facts: () => assert.fail('not listed'),
   }
   test.hosts.formats.add(FORMAT)
-  const client = test.broker.sessions.connect({ ...REQUEST, clientId: filter, permit }, link)
+  const client = test.broker
+    .feature(mqttModel)
+    .sessions.connect({ ...REQUEST, clientId: filter, permit }, link)
   client.resume()
   return {
     client,
@@ -108,7 +112,7 @@ describe('from sessions to topics and queues', () => {
   it('follows the first mapping, and only mappings while topics are open', async (t) => {
     const test = withOrders(t)
     test.fixture.topic('all', 1)
-    test.broker.bridge.sessions.mappings = readMappings('a=b/# = missing; +/up=all;') ?? []
+    test.broker.feature(bridgeModel).sessions.mappings = readMappings('a=b/# = missing; +/up=all;') ?? []
     for (const hasOpenTopics of [false, true])
       for (const name of ['a=b/up', 'd7/up', 'orders/up', 'orders/down'])
         device(test, 'none', { hasOpenTopics }).publish(name, name)
@@ -290,7 +294,7 @@ describe('a message that crosses', () => {
       await test.pass(11_000)
     }
     assert.deepEqual(
-      [test.queue('q').published, test.broker.sessions.reports.session('#')?.backlog],
+      [test.queue('q').published, test.broker.feature(mqttModel).sessions.reports.session('#')?.backlog],
       [count, count],
     )
   })

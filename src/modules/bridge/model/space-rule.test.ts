@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { writeSparse } from '../../../store/test-kit/test-archive.ts'
 import { deleteRecords } from '../../../broker/test-kit/test-reclaim.ts'
+import { writeSparse } from '../../../store/test-kit/test-archive.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
 
 const MIB = 1024 * 1024
@@ -65,7 +65,7 @@ describe('a broker that deletes nothing for space', () => {
     const test = open(t, 128 * MIB)
     for (const topic of ['orders', 'junk']) test.run.topic(topic)
     const sent = await test.run.send('orders', 60, BODY.length)
-    const hold = t.mock.method(test.broker.keeper, 'heldFrom', async () => 0)
+    const hold = t.mock.method(test.broker.retention.keeper, 'heldFrom', async () => 0)
     assert.match(await fill(test, () => test.run.send('junk', 1, BODY.length)), /to sort the log/)
     hold.mock.restore()
     await untilAccepting(test)
@@ -88,7 +88,7 @@ describe('a broker that deletes nothing for space', () => {
       test.broker.refusal ?? '',
       /of that disk. For operators, ternmq doctor lists the largest holders in its row about space$/,
     )
-    assert.match(test.broker.holders.text, /topic orders/)
+    assert.match(test.broker.retention.holders.text, /topic orders/)
     assert.deepEqual(await test.fixture.bodies('orders'), sent)
     test.run.disk.unlinkSync('/other')
     await untilAccepting(test)

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { OPERATOR } from '../../amqp/model/types/clients.ts'
-import { type Table, Timestamp } from '../../amqp/model/types/table.ts'
-import { TEST_FORMAT, testMessage } from '../../amqp/test-kit/test-hosts.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { TestReceiver, textOf } from '../../../broker/test-kit/test-queues.ts'
 import { cleanLog } from '../../../broker/test-kit/test-reclaim.ts'
+import { OPERATOR } from '../../amqp/model/types/clients.ts'
+import { type Table, Timestamp } from '../../amqp/model/types/table.ts'
+import { TEST_FORMAT, testMessage } from '../../amqp/test-kit/test-hosts.ts'
+import { rocketmqModel } from '../../rocketmq/model/rocketmq-model.ts'
 import { TestBridge } from '../test-kit/test-bridge.ts'
 import { streamTopicOf } from './topics/host-topics.ts'
 
@@ -136,7 +137,7 @@ describe('streams', () => {
     const topic = streamTopicOf('other', 'a.b')
     assert.equal(broker.messages.at(position), undefined)
     assert.throws(() => fixture.pull('group', topic, 0, 0), /not readable/)
-    assert.throws(() => broker.sends.topicFor(topic, () => assert.fail()), /forbidden/)
+    assert.throws(() => broker.feature(rocketmqModel).sends.topicFor(topic, () => assert.fail()), /forbidden/)
     assert.throws(() => fixture.topic(topic), /system topic/)
     assert.throws(() => broker.deletions.deleteTopicSafely(topic), /system topic/)
     await test.hosts.delete('other')

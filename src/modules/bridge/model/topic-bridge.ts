@@ -1,21 +1,30 @@
+import type { Estimates } from '../../../base/heap-budget.ts'
+import { SparseLog } from '../../../base/sparse-log.ts'
+import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
+import { DefinedMap } from '../../../broker/queues/defined-map.ts'
+import type { TimerFeature } from '../../../broker/send/timer/timer-state.ts'
+import { amqpModel } from '../../amqp/model/amqp-model.ts'
 import type { Actor } from '../../amqp/model/types/clients.ts'
 import { type Binding, DELAYED_TYPE, type ExchangeDefinition } from '../../amqp/model/types/definitions.ts'
-import type { HostExtension, Route, StoreMark } from '../../amqp/model/types/host-extension.ts'
+import type { HostExtension, Jobs, Route, StoreMark } from '../../amqp/model/types/host-extension.ts'
 import { DEMAND_SHIFT } from '../../amqp/model/types/outcome.ts'
+import { mqttModel } from '../../mqtt/model/mqtt-model.ts'
 import { DelayedMessages, delayMsOf } from './feeds/delayed-messages.ts'
 import { Feeds } from './feeds/feeds.ts'
+import { ScheduledJobs } from './feeds/scheduled-jobs.ts'
 import { isTopicExchange, TopicExchange } from './feeds/topic-exchange.ts'
 import { TopicFeeds } from './feeds/topic-feeds.ts'
-import { type BridgeParts, DefinitionKind } from './types/bridge-parts.ts'
-import { DefinedMap } from '../../../broker/queues/defined-map.ts'
-import type { Destination, Receipt, RemotePosition } from './types/other-groups.ts'
+import { hostHolders } from './host-holders.ts'
 import { QueueMover } from './queue-mover.ts'
 import { SessionBridge } from './sessions/session-bridge.ts'
 import { TopicStreams } from './streams/topic-streams.ts'
+import { DUE_PREFIX } from './topics/host-topics.ts'
 import { TopicAccess } from './topics/topic-access.ts'
+import { DefinitionKind } from './types/bridge-parts.ts'
+import type { Destination, Receipt, RemotePosition } from './types/other-groups.ts'
 
 /** Connects virtual hosts, sessions and topics (docs/internals/bridge.md). */
-export class TopicBridge implements HostExtension {
+export class TopicBridge implements HostExtension, TimerFeature {
   readonly access: TopicAccess
   readonly topicFeeds: TopicFeeds
   /** The state of `OtherGroups`, by topic and by outbox. The journal is loaded before that code. */
@@ -26,8 +35,21 @@ export class TopicBridge implements HostExtension {
   readonly streams: TopicStreams
   readonly delays: DelayedMessages
   readonly mover: QueueMover
+  readonly estimates: Estimates = { definitions: () => this.delays.sends.memoryBytes }
+  readonly #broker: Broker
 
-  constructor(parts: BridgeParts) {
+  constructor(broker: Broker) {
+    const { hosts } = broker.feature(amqpModel)
+    const { sessions } = broker.feature(mqttModel)
+    const parts = {
+      ...broker,
+      log: new SparseLog(broker.log, broker.clock),
+      engine: broker.queues,
+      hosts,
+      sessions,
+    }
+    this.#broker = broker
+    broker.addBefore(sessions, { holders: () => hostHolders(hosts, broker.retention.sizes) })
     const access = new TopicAccess(parts)
     const feeds = new Feeds(access)
     const topicFeeds = new TopicFeeds(access, feeds)
@@ -114,7 +136,28 @@ export class TopicBridge implements HostExtension {
     this.delays.deleted(host, exchange)
   }
 
+  hasTopic(name: string): boolean {
+    return this.access.destination(name) !== undefined
+  }
+
+  jobsOf(host: string): Jobs {
+    return new ScheduledJobs(this.#broker, this.delays, host)
+  }
+
+  hasDurableTimers(topic: string): boolean {
+    return topic.startsWith(DUE_PREFIX)
+  }
+
+  cancelledTimers(topic: string): number {
+    return topic.startsWith(DUE_PREFIX) ? this.delays.sends.cancelledIn(topic).length : 0
+  }
+
   #topicOfDelayed(route: Route): Destination | undefined {
     return route.claims.some(({ type }) => type !== DELAYED_TYPE) ? this.exchange.topicFor(route) : undefined
   }
+}
+
+export const bridgeModel: FeatureFactory<TopicBridge> = {
+  name: 'bridge',
+  create: (broker) => new TopicBridge(broker),
 }

@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { TestProducers } from '../../../broker/test-kit/test-producers.ts'
 import { OPERATOR } from '../../amqp/model/types/clients.ts'
 import { DEMAND_SHIFT, ROUTED, syncNeedOf } from '../../amqp/model/types/outcome.ts'
 import { TEST_FORMAT, testMessage } from '../../amqp/test-kit/test-hosts.ts'
-import { TestProducers } from '../../../broker/test-kit/test-producers.ts'
 import { STRANGER, TestBridge } from '../test-kit/test-bridge.ts'
+import { bridgeModel } from './topic-bridge.ts'
 
 /** The id of a message, followed by the property with that of its batch. */
 const IDS_IN_BATCH = 'id\u0002UNIQ_KEY\u0001batch'
@@ -64,7 +65,7 @@ describe('from amq.topic to topics', () => {
     assert.throws(() => test.send('amq.topic', 'orders', 'a', {}, STRANGER), /no Pub for orders/)
     policies.set('orders', new Map([['max.message.bytes', '3']]))
     assert.throws(() => test.send('amq.topic', 'orders', 'long'), /max.message.bytes 3/)
-    test.broker.setQuotas('send topic:orders 1/s')
+    test.broker.quotas.setRules('send topic:orders 1/s')
     assert.throws(
       () => {
         for (const body of 'bcde') test.send('amq.topic', 'orders', body)
@@ -234,7 +235,7 @@ describe('from topics to amq.topic', () => {
 
   it('refuses to bind a topic that another broker has too', (t) => {
     const test = withOrders(t)
-    test.broker.bridge.access.spread = {
+    test.broker.feature(bridgeModel).access.spread = {
       lookUp: async () => undefined,
       groupsOf: () => ['other'],
       prepare: () => undefined,
@@ -262,7 +263,7 @@ describe('from topics to amq.topic', () => {
     await test.pass(2000)
     for (let round = 0; round < 12; round++) {
       // the feed is behind in some rounds
-      if (round % 4 === 1) test.broker.setQuotas('pull topic:orders 1/s')
+      if (round % 4 === 1) test.broker.quotas.setRules('pull topic:orders 1/s')
       for (let batch = 0; batch < 3; batch++) await test.run.send('orders', 20, 100)
       await test.crash(round % 3 === 0 ? 'kill' : `torn ${round}`)
       await test.pass(100)

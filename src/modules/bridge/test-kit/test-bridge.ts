@@ -1,13 +1,13 @@
 import type { TestContext } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
-import type { Outcome } from '../../../store/test-kit/test-crash.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { type Actor, OPERATOR } from '../../amqp/model/types/clients.ts'
-import type { MessageProperties } from '../../amqp/model/types/message-format.ts'
-import { TestHosts, testMessage } from '../../amqp/test-kit/test-hosts.ts'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
 import { textOf } from '../../../broker/test-kit/test-queues.ts'
 import { TestReclaim } from '../../../broker/test-kit/test-reclaim.ts'
+import type { Outcome } from '../../../store/test-kit/test-crash.ts'
+import { type Actor, OPERATOR } from '../../amqp/model/types/clients.ts'
+import type { MessageProperties } from '../../amqp/model/types/message-format.ts'
+import { TestHosts, testMessage } from '../../amqp/test-kit/test-hosts.ts'
 
 /** A user without permissions for topics. */
 export const STRANGER: Actor = {

@@ -7,9 +7,10 @@ import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { Connection } from '../../../base/host.ts'
 import type { ValuesOf } from '../../../base/setting.ts'
 import { SILENT_LOG } from '../../../base/silent-log.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
+import { TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../../transport/connection-budget.ts'
 import type { MemoryLimits } from '../../../transport/memory-budget.ts'
+import { ModuleFixture } from '../../test-kit/module-fixture.ts'
 import type { Gateway, GatewayContext } from '../gateway.ts'
 import type { SettingTable } from '../protocol.ts'
 
@@ -17,7 +18,7 @@ const ADDRESS = { host: '10.0.0.1', port: 5672 }
 
 const MIB = 2 ** 20
 
-export interface TestGatewayOptions extends NonNullable<Parameters<typeof BrokerFixture.open>[0]> {
+export interface TestGatewayOptions extends NonNullable<Parameters<typeof ModuleFixture.open>[0]> {
   /** See `MemoryLimits`. */
   readonly memory?: Partial<MemoryLimits>
 }
@@ -35,7 +36,7 @@ export abstract class TestGateway {
   readonly accounts = testHostAccounts()
   /** What the broker has logged as errors. */
   readonly errors: unknown[] = []
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly budget: ConnectionBudget
   abstract readonly gateway: Gateway
 
@@ -46,7 +47,7 @@ export abstract class TestGateway {
     const limits = { bufferBytes: 128 * MIB, ...memory }
     this.budget = new ConnectionBudget(clock, { ...CONNECTION_CAPS, memory: limits })
     const heapBudget = this.budget.memory.heap
-    this.test = BrokerFixture.open({ ...options, heapBudget, host, store })
+    this.test = ModuleFixture.open({ ...options, heapBudget, host, store })
   }
 
   protected get context(): Omit<GatewayContext, 'cluster'> {

@@ -1,10 +1,10 @@
 import type { Clock } from '../../../base/host.ts'
 import { setNewest } from '../../../base/newest.ts'
-import { markOfKafkaProbe } from './kafka-probe.ts'
 import { ProbeMarks } from '../../contract/probe-marks.ts'
 import type { AnyApi } from './codec/api.ts'
 import { errorNameOf } from './codec/error-code.ts'
 import type { CallWatcher } from './kafka-parts.ts'
+import { markOfKafkaProbe } from './kafka-probe.ts'
 
 const REFUSED_MAX = 10
 

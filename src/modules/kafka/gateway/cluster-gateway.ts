@@ -3,12 +3,12 @@ import type { KafkaAddress } from '../../../protocol/model/kafka-nodes.ts'
 import { KAFKA_CALL, refuseAsFollower } from '../../../protocol/peer/kafka-calls.ts'
 import type { GatewayContext } from '../../contract/gateway.ts'
 import type { Management } from '../../contract/management.ts'
+import { kafkaState } from '../model/kafka-state.ts'
 import { BrokerCluster } from './cluster/broker-cluster.ts'
 import { hasServedAlone, isEntering } from './cluster/entry.ts'
 import type { NodeHistory } from './cluster/node-history.ts'
 import { KafkaGateway } from './kafka-gateway.ts'
 import type { CallWatcher, KafkaSettings, LeaderParts } from './kafka-parts.ts'
-import { kafkaState } from '../model/kafka-state.ts'
 
 /** Clients ask a broker that they are connected to. One that knows no leader for this long sends them to the others. */
 const LEADERLESS_TICKS_MAX = 3

@@ -5,8 +5,8 @@ import { RecordWalk } from '../../../protocol/batch/record-walk.ts'
 import { StoredForm } from '../../../protocol/batch/stored-form.ts'
 import { parseProperties } from '../../../protocol/message/message-properties.ts'
 import type { StoredMessage } from '../../../protocol/model/dialect.ts'
-import { contentOf, propertiesOfKey } from './dialect-records.ts'
 import { recordBytesOf, type TestRecord } from '../test-kit/test-batches.ts'
+import { contentOf, propertiesOfKey } from './dialect-records.ts'
 
 const RUNS = { seed: 1, numRuns: 200 }
 const form = new StoredForm()

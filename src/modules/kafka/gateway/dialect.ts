@@ -1,12 +1,12 @@
 import { murmur2 } from '../../../protocol/bytes/murmur2.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import type { Dialect, NameKind } from '../../../protocol/model/dialect.ts'
-import { kafkaNoteOf } from './kafka-setting-effects.ts'
 import { checkedKafkaSetting, KAFKA_SETTINGS } from '../../../protocol/model/kafka-settings.ts'
 import { meantGroupOf } from '../../../protocol/model/written-names.ts'
+import { kafkaGroupOf, kafkaTopicOf, storedTopicOf } from '../model/names.ts'
 import { contentOf, isIndexed, propertiesOfKey } from './dialect-records.ts'
 import { kafkaChecks } from './doctor-checks.ts'
-import { kafkaGroupOf, kafkaTopicOf, storedTopicOf } from '../model/names.ts'
+import { kafkaNoteOf } from './kafka-setting-effects.ts'
 
 export const kafkaDialect: Dialect = {
   name: 'kafka',

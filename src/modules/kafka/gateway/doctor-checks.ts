@@ -1,4 +1,3 @@
-import { encodeKafkaProbe } from './kafka-probe.ts'
 import {
   type CheckedBroker,
   type PortChecks,
@@ -13,6 +12,7 @@ import {
   KAFKA_WARNING_INFO,
   LATER_PORT_INFO,
 } from '../../../protocol/model/port-facts.ts'
+import { encodeKafkaProbe } from './kafka-probe.ts'
 
 export const kafkaChecks: PortChecks = {
   title: 'Kafka',

@@ -5,9 +5,9 @@ import type { Edit } from '../../../broker/tables/catalogue/section.ts'
 import { jsonCall } from '../../../protocol/catalogue/calls.ts'
 import { CLUSTER } from '../../../protocol/catalogue/cluster.ts'
 import { GROUPS } from '../../../protocol/catalogue/groups.ts'
+import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
 import { VIEW } from './cluster/group-views.ts'
 import { Refusal } from './refusal.ts'
-import { TestKafkaCluster } from '../test-kit/test-kafka-cluster.ts'
 import { DescribeCluster } from './topics/cluster-calls.ts'
 
 const ECHO = jsonCall(

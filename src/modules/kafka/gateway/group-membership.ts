@@ -3,11 +3,11 @@ import { Scope } from '../../../base/scope.ts'
 import { SparseLog } from '../../../base/sparse-log.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
+import { kafkaState } from '../model/kafka-state.ts'
 import { enter, forgetRemoved, isEntering, recordPort } from './cluster/entry.ts'
 import { linkPeers, type Wire } from './cluster/peer-link.ts'
 import type { KafkaSettings, LeaderParts } from './kafka-parts.ts'
 import { LEADER_SERVICES } from './leader-services.ts'
-import { kafkaState } from '../model/kafka-state.ts'
 
 /** A master that has waited for its name leads without an event, and so does a level rise. */
 const UPDATE_MS = 1000

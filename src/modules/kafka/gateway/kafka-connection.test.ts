@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RELEASE_0_2 } from '../../../base/release.ts'
-import { ApiVersions } from './api-versions.ts'
-import { ErrorCode } from './codec/error-code.ts'
 import { requestFrame } from '../test-kit/test-client.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
+import { ApiVersions } from './api-versions.ts'
+import { ErrorCode } from './codec/error-code.ts'
 import { CreateTopics } from './topics/create-topics.ts'
 import { Metadata } from './topics/metadata.ts'
 

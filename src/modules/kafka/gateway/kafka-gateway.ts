@@ -4,13 +4,13 @@ import type { Broker } from '../../../broker/broker.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
 import type { Gateway } from '../../contract/gateway.ts'
+import { kafkaState } from '../model/kafka-state.ts'
 import type { Feature } from './call.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { featuresOf } from './features.ts'
 import { handleForwarded } from './forwarding/from-follower.ts'
 import { KafkaConnection } from './kafka-connection.ts'
 import type { KafkaParts } from './kafka-parts.ts'
-import { kafkaState } from '../model/kafka-state.ts'
 
 /** Kafka's connections.max.idle.ms. Its clients close their own idle connections a minute earlier. */
 const IDLE_MS_MAX = 600_000

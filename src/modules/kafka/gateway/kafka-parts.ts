@@ -8,9 +8,9 @@ import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka
 import type { KafkaNode, KafkaNodes } from '../../../protocol/model/kafka-nodes.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import type { BrokerConfigPort } from '../../contract/management.ts'
-import type { AnyApi } from './codec/api.ts'
 import type { KafkaState } from '../model/kafka-state.ts'
 import type { FormSettings } from '../model/topic-forms.ts'
+import type { AnyApi } from './codec/api.ts'
 
 /** Settings of the gateway. They are read at each use. */
 export interface KafkaSettings extends FormSettings {

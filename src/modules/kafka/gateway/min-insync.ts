@@ -1,6 +1,6 @@
 import type { Broker } from '../../../broker/broker.ts'
-import type { GatewayParts, KafkaSettings } from './kafka-parts.ts'
 import { kafkaTopicOf } from '../model/names.ts'
+import type { GatewayParts, KafkaSettings } from './kafka-parts.ts'
 
 const NAMED_MAX = 5
 

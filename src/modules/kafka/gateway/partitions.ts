@@ -1,9 +1,9 @@
 import type { Topic } from '../../../broker/tables/metadata/topic-table.ts'
 import { isRetryTopic, isSystemTopic } from '../../../protocol/model/names.ts'
+import { kafkaTopicOf, storedTopicOf, topicNameProblem } from '../model/names.ts'
 import { ErrorCode } from './codec/error-code.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 import { type KafkaTopic, topicOf } from './kafka-topic.ts'
-import { kafkaTopicOf, storedTopicOf, topicNameProblem } from '../model/names.ts'
 import { type ErrorFields, Refusal } from './refusal.ts'
 
 /** Kafka's internal topics. Tools would take an ordinary topic of such a name for the real one. */

@@ -1,9 +1,8 @@
 import { dialedAddress, dynamic, flag, integer, word } from '../../../base/setting.ts'
 import type { Protocol } from '../../contract/protocol.ts'
+import { ID_EXPIRATION_MS } from '../model/producer-transactions.ts'
 import { kafkaDialect } from './dialect.ts'
 import { KafkaService } from './service.ts'
-import { kafkaState } from '../model/kafka-state.ts'
-import { ID_EXPIRATION_MS } from '../model/producer-transactions.ts'
 
 const settings = {
   advertisedKafkaAddress: dialedAddress(
@@ -108,6 +107,5 @@ export const kafka: Protocol<typeof settings> = {
   dialect: kafkaDialect,
   atFollower: 'serve',
   awaitsCommits: true,
-  features: [kafkaState],
   start: (context) => new KafkaService(context),
 }

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { ErrorCode } from './codec/error-code.ts'
-import { PRODUCE } from './produce/produce-api.ts'
 import { produceOf } from '../test-kit/test-batches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
+import { ErrorCode } from './codec/error-code.ts'
+import { PRODUCE } from './produce/produce-api.ts'
 import { DescribeConfigs } from './topics/describe-configs.ts'
 
 it('a response with very many errors has all codes, and the first texts', async (t) => {

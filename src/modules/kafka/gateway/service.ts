@@ -13,13 +13,13 @@ import {
 import { KAFKA_CALL, refuseAsFollower } from '../../../protocol/peer/kafka-calls.ts'
 import type { GatewayFactory } from '../../contract/gateway.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
+import { kafkaState } from '../model/kafka-state.ts'
 import type { CallNotes } from './call-notes.ts'
 import type * as GatewayCode from './gateway-code.ts'
 import type { KafkaSettings } from './kafka-parts.ts'
 import { kafkaMetrics } from './metrics.ts'
 import { cappedText } from './min-insync.ts'
 import { logSettingNotes, unhonouredText } from './setting-notes.ts'
-import { kafkaState } from '../model/kafka-state.ts'
 
 /** Kafka in one process. */
 export class KafkaService implements Service {

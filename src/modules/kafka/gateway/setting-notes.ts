@@ -1,9 +1,9 @@
 import { SparseLog } from '../../../base/sparse-log.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { hasIgnoredFalse } from '../../../broker/tables/tier/local-topics.ts'
-import { KAFKA_EFFECTS, kafkaNoteOf } from './kafka-setting-effects.ts'
 import { REMOTE_STORAGE } from '../../../protocol/model/remote-storage.ts'
 import { kafkaTopicOf } from '../model/names.ts'
+import { KAFKA_EFFECTS, kafkaNoteOf } from './kafka-setting-effects.ts'
 import { sizeCeilingOf } from './size-ceiling.ts'
 
 /** Logs each new value of a topic setting that does less than in Kafka. */

@@ -2,10 +2,10 @@
 import { WorkSlices } from '../../../base/work-slices.ts'
 import { type EntryLog, valueIn } from '../../../protocol/catalogue/entry-log.ts'
 import { TOPICS } from '../../../protocol/catalogue/topics.ts'
+import { kafkaTopicOf } from '../model/names.ts'
 import { uuid } from './codec/schema.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 import { idOfEntry, type KafkaTopic, TOPIC_KINDS, topicOf } from './kafka-topic.ts'
-import { kafkaTopicOf } from '../model/names.ts'
 import { isVisible } from './partitions.ts'
 
 type Parts = Pick<GatewayParts, 'broker'>

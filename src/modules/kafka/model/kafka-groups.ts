@@ -1,8 +1,8 @@
 import type { Clock } from '../../../base/host.ts'
-import type { ClientRegistry } from '../../../broker/topics/clients/client-registry.ts'
-import type { GroupHolder } from '../../../broker/topics/clients/group-claims.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
+import type { ClientRegistry } from '../../../broker/topics/clients/client-registry.ts'
+import type { GroupHolder } from '../../../broker/topics/clients/group-claims.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { Slots } from './slots.ts'
 

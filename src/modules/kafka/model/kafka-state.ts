@@ -5,10 +5,10 @@ import type { BrokerFeature, SpaceHolder, Takeover } from '../../../broker/table
 import type { StoredTable } from '../../../broker/tables/metadata/metadata.ts'
 import { idFrom } from '../../../broker/tables/metadata/topic-ids.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
-import { kafkaTopicOf } from './names.ts'
 import { CopyPromises } from './copy-promises.ts'
 import { KafkaGroups } from './kafka-groups.ts'
 import { KafkaOffsets } from './kafka-offsets.ts'
+import { kafkaTopicOf } from './names.ts'
 import { Peers } from './peers.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { ProducerTransactions } from './producer-transactions.ts'
@@ -52,6 +52,7 @@ export class KafkaState implements BrokerFeature {
     const log = new SparseLog(host.log, host.clock)
     const transactions = new ProducerTransactions({
       ...broker,
+      obsolete: broker.retention.obsolete,
       ids,
       kafkaOffsets,
       log,
@@ -97,7 +98,8 @@ export class KafkaState implements BrokerFeature {
 
   /** An open transaction counts with the records that `read_committed` consumers do not get yet. */
   async *holders(): AsyncIterable<SpaceHolder> {
-    const { sizes, store, views } = this.#broker
+    const { store, views } = this.#broker
+    const { sizes } = this.#broker.retention
     for (const { id, queues, status } of this.producerTransactions.all.values()) {
       if (status !== 'open' || this.address() === '') continue
       let bytes = 0

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ConsumeProgress } from '../../rocketmq/model/admin/consume-progress.ts'
 import { asOlderSettings } from '../../../broker/test-kit/older-settings.ts'
 import { TestProducers } from '../../../broker/test-kit/test-producers.ts'
 import { putMany, restart, TestRetention } from '../../../broker/test-kit/test-retention.ts'
+import { ConsumeProgress } from '../../rocketmq/model/admin/consume-progress.ts'
 import { kafkaState } from './kafka-state.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }

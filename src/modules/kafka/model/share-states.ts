@@ -1,8 +1,8 @@
 import { SHARE_GROUPS } from '../../../base/release.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import type { Runs } from '../../../broker/queues/model/runs.ts'
 import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
-import type { Runs } from '../../../broker/queues/model/runs.ts'
 import { readInteger } from '../../../protocol/json/json-fields.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
@@ -60,7 +60,7 @@ export class ShareStates {
     for (const [key, { done, queueId, returns, topic }] of this.table.all)
       if (!broker.store.queues.reaches(topic, queueId, Math.max(done.at(-1) ?? 0, returns.at(-2) ?? 0)))
         this.table.delete(key)
-    if (this.table.all.size < size) void broker.syncAllTables(0)
+    if (this.table.all.size < size) void broker.lifecycle.syncAllTables(0)
   }
 }
 

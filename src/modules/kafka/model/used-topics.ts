@@ -1,10 +1,10 @@
 import { CATALOGUE } from '../../../base/release.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
-import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import { usedQueuesOf } from '../../../broker/retention/retained-queues.ts'
 import { shuttingDown } from '../../../broker/shutting-down.ts'
+import { KeyedTable } from '../../../broker/tables/metadata/keyed-table.ts'
+import { jsonEntries } from '../../../broker/tables/metadata/table-codec.ts'
 import type { KafkaGroups } from './kafka-groups.ts'
 import type { TopicForms } from './topic-forms.ts'
 

@@ -1,5 +1,13 @@
 import { pbkdf2Sync } from 'node:crypto'
-import { type AclFilter, AclResource, ANY, type Binding, Op, Pattern, Permission } from '../gateway/admin/acl-api.ts'
+import {
+  type AclFilter,
+  AclResource,
+  ANY,
+  type Binding,
+  Op,
+  Pattern,
+  Permission,
+} from '../gateway/admin/acl-api.ts'
 import type { AlterUserScramCredentials } from '../gateway/admin/scram-users.ts'
 import type { RequestOf } from '../gateway/codec/api.ts'
 

@@ -4,8 +4,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { AccessParts } from '../../../access/access-control.ts'
 import { testAccess } from '../../../access/test-kit/test-access.ts'
 import type { Listener } from '../../../base/host.ts'
-import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../../transport/connection-budget.ts'
+import { ModuleFixture } from '../../test-kit/module-fixture.ts'
 import type { Api } from '../gateway/codec/api.ts'
 import type { Draft } from '../gateway/codec/schema.ts'
 import { KafkaGateway } from '../gateway/kafka-gateway.ts'
@@ -26,20 +26,20 @@ const VIRTUAL_MS_MAX = 15_000
 type Changeable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
 
 export interface Options
-  extends NonNullable<Parameters<typeof BrokerFixture.open>[0]>,
+  extends NonNullable<Parameters<typeof ModuleFixture.open>[0]>,
     Partial<Pick<AccessParts, 'authority' | 'barrier'>> {
   readonly memoryBytesMax?: number
   /** Of all topics. Default: whole in those that the client creates. */
   readonly form?: BatchForm
   /** Default: a new broker. */
-  readonly test?: BrokerFixture
+  readonly test?: ModuleFixture
   /** Called before the gateway is created. */
   readonly prepare?: (kafka: TestKafka) => void
 }
 
 /** The Kafka gateway of a test broker with one client, on a simulated network and in virtual time. */
 export class TestKafka {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly gateway: KafkaGateway
   readonly server = new TestServerAdmin()
   readonly budget: ConnectionBudget
@@ -69,7 +69,7 @@ export class TestKafka {
 
   private constructor({ authority, barrier, form, memoryBytesMax, prepare, test, ...options }: Options) {
     if (form) this.useForm(form)
-    this.test = test ?? BrokerFixture.open({ ...options, features: [kafkaState] })
+    this.test = test ?? ModuleFixture.open({ ...options, features: [kafkaState] })
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
       ...CONNECTION_CAPS,

@@ -4,7 +4,8 @@ import type { Authority } from '../../../auth/authority.ts'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { Host } from '../../../base/host.ts'
-import { type BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
+import { TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
+import type { ModuleFixture } from '../../test-kit/module-fixture.ts'
 import { ErrorCode } from '../gateway/codec/error-code.ts'
 import { Fetch } from '../gateway/fetch/fetch-api.ts'
 import { OffsetFetch } from '../gateway/groups/offset-fetch.ts'
@@ -57,7 +58,7 @@ export class Stage {
   }
 
   /** Its clock has stood still, and that of the old process does now. */
-  get options(): NonNullable<Parameters<typeof BrokerFixture.open>[0]> {
+  get options(): NonNullable<Parameters<typeof ModuleFixture.open>[0]> {
     const clock = new VirtualClock(this.#kafka?.test.clock.nowMs() ?? TEST_START_MS)
     const { bootTime } = this
     const host = {
@@ -144,7 +145,7 @@ export async function commit(producer: TestProducer, value: string, offset: numb
 }
 
 /** Lets another program use the disk but for these bytes, until the broker refuses sends. */
-export async function squeeze(test: BrokerFixture, leftBytes: number): Promise<void> {
+export async function squeeze(test: ModuleFixture, leftBytes: number): Promise<void> {
   const { disk } = test.host
   assert.ok(disk instanceof FaultyDisk)
   disk.capacityBytes = 2 ** 30

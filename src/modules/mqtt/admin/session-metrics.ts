@@ -1,5 +1,6 @@
 import { counter, gauge, type Metric, one } from '../../../base/metric.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { mqttModel } from '../model/mqtt-model.ts'
 import type { Backlogs } from '../model/session-census.ts'
 import type { SessionCounts, SessionTotals } from '../model/types/reports.ts'
 
@@ -40,9 +41,11 @@ export const sessionMetrics: readonly Metric<Source>[] = [
 
 /** Replicas have the sessions too, which a sum over a cluster must not count. */
 function count(name: string, help: string, field: keyof SessionCounts): Metric<Source> {
-  return gauge(`ternmq_mqtt_${name}`, help, [], ({ broker: { queues, sessions } }) =>
-    one(queues.isServing ? sessions.counts[field] : 0),
-  )
+  return gauge(`ternmq_mqtt_${name}`, help, [], ({ broker }) => {
+    const { queues } = broker
+    const { sessions } = broker.feature(mqttModel)
+    return one(queues.isServing ? sessions.counts[field] : 0)
+  })
 }
 
 function backlog(name: string, help: string, field: keyof Backlogs): Metric<Source> {
@@ -50,11 +53,16 @@ function backlog(name: string, help: string, field: keyof Backlogs): Metric<Sour
 }
 
 function total(name: string, help: string, field: Plain): Metric<Source> {
-  return counter(`ternmq_mqtt_${name}_total`, help, [], ({ broker }) => one(broker.sessions.totals[field]))
+  return counter(`ternmq_mqtt_${name}_total`, help, [], ({ broker }) =>
+    one(broker.feature(mqttModel).sessions.totals[field]),
+  )
 }
 
 function byKind(field: ByKind, help: string): Metric<Source> {
   return counter(`ternmq_mqtt_${field}_total`, help, ['kind'], ({ broker }) =>
-    Object.entries(broker.sessions.totals[field]).map(([kind, value]) => ({ labels: { kind }, value })),
+    Object.entries(broker.feature(mqttModel).sessions.totals[field]).map(([kind, value]) => ({
+      labels: { kind },
+      value,
+    })),
   )
 }

@@ -1,20 +1,10 @@
-import type { SessionsReport } from '../model/types/admin-reports.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
 import { counted, spanText } from '../../../admin/output/rows.ts'
 import { ternmq } from '../../../admin/output/shell-words.ts'
-import { masterReportOf } from '../../../admin/reports/master-report.ts'
 import type { Problem } from '../../../admin/reports/problem.ts'
+import type { SessionsReport } from '../model/types/admin-reports.ts'
 
 /** The problem ends so long after the last loss. */
 const RECENT_MS = 15 * 60_000
-
-export function sessionsReportOf(
-  cluster: Cluster,
-  broker: BrokerAddress,
-): Promise<SessionsReport | undefined> {
-  return masterReportOf(cluster, broker, RequestCode.TERN_REPORT_SESSIONS)
-}
 
 /** Drops that clients or permissions ask for, such as by expiry, are no problem. */
 export function sessionProblems(broker: string, report: SessionsReport | undefined): Problem[] {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { mqttModel } from '../model/mqtt-model.ts'
 import { connectPacket, publishPacket } from './test-kit/client-packets.ts'
 import type { TestMqttClient } from './test-kit/test-client.ts'
 import { TestMqtt } from './test-kit/test-mqtt.ts'
@@ -185,7 +186,7 @@ describe('backpressure for MQTT clients', () => {
   for (const direction of ['send', 'pull'])
     it(`keeps the order behind a ${direction} quota, also after the publisher has left`, async (t) => {
       const mqtt = await TestMqtt.open(t)
-      mqtt.test.broker.setQuotas(`${direction} client:* 2/s`)
+      mqtt.test.broker.quotas.setRules(`${direction} client:* 2/s`)
       const [watcher, client] = [await mqtt.subscriber('#'), await mqtt.connect({ will: { topic: 'will' } })]
       const topics = [...'abcdefghij']
       client.publish(...topics.map((topic) => ({ topic })))
@@ -202,11 +203,11 @@ describe('backpressure for MQTT clients', () => {
     const long = 'x'.repeat(8192)
     for (const message of [{ topic: 'a', properties: { contentType: long } }, { topic: long }]) {
       const mqtt = await TestMqtt.open(t)
-      mqtt.test.broker.setQuotas('send client:* 1KiB/s')
+      mqtt.test.broker.quotas.setRules('send client:* 1KiB/s')
       const client = await mqtt.connect()
       client.publish(message, message)
       await mqtt.pass(1)
-      assert.equal(mqtt.test.broker.sessions.totals.received, 1)
+      assert.equal(mqtt.test.broker.feature(mqttModel).sessions.totals.received, 1)
     }
   })
 })

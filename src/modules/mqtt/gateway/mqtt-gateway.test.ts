@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
+import { bridgeModel } from '../../bridge/model/topic-bridge.ts'
+import { mqttModel } from '../model/mqtt-model.ts'
 import type { Properties } from './codec/properties.ts'
 import { TestMqtt } from './test-kit/test-mqtt.ts'
 
@@ -72,7 +74,7 @@ describe('the MQTT gateway', () => {
       client.packets.slice(2).map(({ properties }) => properties.topicAlias),
       [1, undefined, 1],
     )
-    assert.equal(mqtt.test.broker.sessions.totals.dropped.tooLarge, 1)
+    assert.equal(mqtt.test.broker.feature(mqttModel).sessions.totals.dropped.tooLarge, 1)
   })
 
   it('gives a bridge the retain flag, and not its own messages', async (t) => {
@@ -140,7 +142,7 @@ describe('the MQTT gateway', () => {
     release()
     await mqtt.expect(client, 'puback', 'disconnect 0x8b', 'closed')
     await mqtt.clock.advanceUntilSettled(drained, 1000)
-    assert.equal(mqtt.test.broker.sessions.totals.wills, 0)
+    assert.equal(mqtt.test.broker.feature(mqttModel).sessions.totals.wills, 0)
   })
 
   it('closes a connection instead of acknowledging what is not stored in time', async (t) => {
@@ -178,7 +180,7 @@ describe('the MQTT gateway', () => {
 
   it('ends no connection of MQTT 5 if a topic refuses a message', async (t) => {
     const mqtt = await TestMqtt.open(t)
-    t.mock.method(mqtt.test.broker.bridge.sessions, 'published', () => {
+    t.mock.method(mqtt.test.broker.feature(bridgeModel).sessions, 'published', () => {
       throw new MqError('messageIllegal', 'the body is too large')
     })
     for (const level of [4, 5] as const) {
@@ -186,7 +188,7 @@ describe('the MQTT gateway', () => {
       client.publish({ topic: 'a' }, { topic: 'a', qos: 1 })
       await mqtt.expect(client, level === 5 ? 'puback 0x83' : 'closed')
     }
-    assert.equal(mqtt.test.broker.sessions.totals.refused.invalid, 3)
+    assert.equal(mqtt.test.broker.feature(mqttModel).sessions.totals.refused.invalid, 3)
   })
 
   it('publishes the values of $SYS when they change, and lets no client do so', async (t) => {

@@ -1,4 +1,3 @@
-import { DeviceGate } from '../model/devices/device-gate.ts'
 import type { HostAccounts } from '../../../auth/host-accounts.ts'
 import type { Connection } from '../../../base/host.ts'
 import { SparseLog } from '../../../base/sparse-log.ts'
@@ -6,9 +5,12 @@ import { DEFAULT_HOST } from '../../../protocol/catalogue/hosts.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
 import { OptionalWebSocket } from '../../../transport/websocket/optional-websocket.ts'
 import type { WebSocketRules } from '../../../transport/websocket/upgrade.ts'
+import { amqpModel } from '../../amqp/model/amqp-model.ts'
 import type { Gateway } from '../../contract/gateway.ts'
 import { IgnoredLog } from '../../contract/ignored.ts'
 import { PassedClients, type RelayContext } from '../../contract/passed-clients.ts'
+import { DeviceGate } from '../model/devices/device-gate.ts'
+import { mqttModel } from '../model/mqtt-model.ts'
 import { FieldReader } from './codec/fields.ts'
 import { PublishScan } from './codec/publish.ts'
 import { PublishWriter } from './codec/publish-writer.ts'
@@ -47,12 +49,14 @@ export class MqttGateway implements Gateway {
 
   constructor(context: RelayContext, { accounts, counters, settings }: Options) {
     const { access, broker, budget, turn } = context
-    const { host, queues, sessions } = broker
+    const { host, queues } = broker
+    const [amqp, mqtt] = [broker.feature(amqpModel), broker.feature(mqttModel)]
+    const { sessions } = mqtt
     const gate = new DeviceGate({ access, accounts, broker, settings })
     this.#accounts = accounts
     this.#passed = new PassedClients(context)
     this.#parts = {
-      ...{ broker, budget, counters, gate, settings, turn },
+      ...{ amqp, mqtt, broker, budget, counters, gate, settings, turn },
       log: new SparseLog(host.log, host.clock),
       ignored: new IgnoredLog(host.log),
       random: host.random.fork('mqtt'),
@@ -92,14 +96,14 @@ export class MqttGateway implements Gateway {
   }
 
   accept(connection: Connection): void {
-    const group = this.#parts.broker.hostDirectory.elsewhere(DEFAULT_HOST)
+    const group = this.#parts.broker.feature(amqpModel).hostDirectory.elsewhere(DEFAULT_HOST)
     if (group === undefined) this.#server.accept(new OptionalWebSocket(connection, this.#webSocket))
     else this.#passed.passUnread(group, connection)
   }
 
   tick(): void {
     const { broker, settings } = this.#parts
-    broker.sessions.limits = limitsOf(settings)
+    broker.feature(mqttModel).sessions.limits = limitsOf(settings)
     this.#parts.largestBytes -= this.#parts.largestBytes >> 3
     this.#system.tick(settings.mqttSysIntervalSeconds)
     this.#wakeEarlyClients()

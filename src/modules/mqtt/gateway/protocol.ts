@@ -1,9 +1,8 @@
-import { requiresLogin } from '../model/devices/device-settings.ts'
 import type { Protocol } from '../../contract/protocol.ts'
+import { hasDeviceFiles, requiresLogin } from '../model/devices/device-settings.ts'
 import { mqttDialect } from './dialect.ts'
 import { MqttService } from './service.ts'
 import { mqttSettings } from './settings.ts'
-import { mqttState } from './format/mqtt-state.ts'
 
 /** MQTT 3.1, 3.1.1 and 5. Its clients cannot be redirected, so followers pass them on. */
 export const mqtt: Protocol<typeof mqttSettings> = {
@@ -27,6 +26,6 @@ export const mqtt: Protocol<typeof mqttSettings> = {
   atFollower: 'proxy',
   crossesGroups: true,
   awaitsCommits: true,
-  features: [mqttState],
+  hasFiles: hasDeviceFiles,
   start: (context) => new MqttService(context),
 }

@@ -1,13 +1,14 @@
-import { DeviceFiles } from '../model/devices/device-files.ts'
 import type { Connection } from '../../../base/host.ts'
 import { counter, gauge, type Metric, one } from '../../../base/metric.ts'
-import { readMappings } from '../model/types/topic-mappings.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { MQTT_ADDRESS_INFO, MQTT_MARKS_INFO, MQTT_WARNING_INFO } from '../../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../../contract/gateway.ts'
 import { ProbeMarks, ProbeWatch } from '../../contract/probe-marks.ts'
 import type { Service, ServiceContext } from '../../contract/service.ts'
+import { DeviceFiles } from '../model/devices/device-files.ts'
+import { mqttModel } from '../model/mqtt-model.ts'
+import { readMappings } from '../model/types/topic-mappings.ts'
 import { MqttCounters } from './counters.ts'
 import { PROBE_PREFIX } from './dialect.ts'
 import type { MqttGateway } from './mqtt-gateway.ts'
@@ -52,11 +53,13 @@ export class MqttService implements Service {
   }
 
   opened(broker: Broker, { clearance }: Cluster): void {
-    broker.sessions.limits = limitsOf(this.#context.settings)
-    broker.bridge.sessions.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
+    const { sessions } = broker.feature(mqttModel)
+    sessions.limits = limitsOf(this.#context.settings)
+    if (sessions.crossing)
+      sessions.crossing.mappings = readMappings(this.#context.settings.mqttTopicMappings) ?? []
     // offline sessions and wills get their permits from the gateway, also at a group without the port
     const serving = (): void => {
-      if (broker.catalogue.isJoined && broker.sessions.isUsed) void this.#context.port.demand(true)
+      if (broker.catalogue.isJoined && sessions.isUsed) void this.#context.port.demand(true)
     }
     broker.queues.listen({ serving })
     serving()

@@ -1,8 +1,8 @@
-import { deviceSettings } from '../model/devices/device-settings.ts'
 import { dialedAddress, dynamic, flag, integer, type Setting, type ValuesOf } from '../../../base/setting.ts'
+import { originsSetting } from '../../../transport/websocket/origins.ts'
+import { deviceSettings } from '../model/devices/device-settings.ts'
 import { NEVER_SECONDS } from '../model/types/client.ts'
 import { DEFAULT_LIMITS, type SessionLimits } from '../model/types/limits.ts'
-import { originsSetting } from '../../../transport/websocket/origins.ts'
 
 const count = (fallback: number, min: number, max: number, about: string): Setting<number> =>
   dynamic(integer(fallback, { min, max }, about))

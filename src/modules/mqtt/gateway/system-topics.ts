@@ -2,6 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import { RELEASE } from '../../../base/release.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { mqttModel } from '../model/mqtt-model.ts'
 import { SESSION_FORMAT } from '../model/types/names.ts'
 
 /** Publishes the common values of Mosquitto's `$SYS/broker` as retained messages, when they have changed. */
@@ -37,16 +38,17 @@ export class SystemTopics {
     message.format = SESSION_FORMAT
     message.key = `$SYS/broker/${name}`
     message.setBody(Buffer.from(String(value)))
-    this.#broker.sessions.announce(message)
+    this.#broker.feature(mqttModel).sessions.announce(message)
     this.#published.set(name, value)
   }
 }
 
-function valuesOf({
-  host,
-  sessions: { counts, totals },
-  startedMs,
-}: Broker): Record<string, string | number> {
+function valuesOf(broker: Broker): Record<string, string | number> {
+  const { host } = broker
+  const {
+    sessions: { counts, totals },
+  } = broker.feature(mqttModel)
+  const { startedMs } = broker.lifecycle
   return {
     version: `TernMQ version ${RELEASE.version}`,
     uptime: `${Math.floor((host.clock.nowMs() - startedMs) / 1000)} seconds`,

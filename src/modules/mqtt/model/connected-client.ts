@@ -3,6 +3,9 @@ import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import { Outbox } from './delivery/outbox.ts'
 import type { Intake } from './intake.ts'
+import type { Session } from './state/session.ts'
+import { PACKET_ID_BYTES } from './state/session-table.ts'
+import type { Subscriptions } from './subscriptions.ts'
 import type {
   CloseReason,
   ConnectRequest,
@@ -14,9 +17,6 @@ import type {
 } from './types/client.ts'
 import type { Sender } from './types/crossing.ts'
 import { type FilterOptions, noteOf, type Qos } from './types/options.ts'
-import type { Session } from './state/session.ts'
-import { PACKET_ID_BYTES } from './state/session-table.ts'
-import type { Subscriptions } from './subscriptions.ts'
 
 /** Above the memory limit, a session may still have so many open packet ids. */
 const FEW_PACKET_IDS = 64

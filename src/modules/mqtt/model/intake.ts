@@ -3,13 +3,13 @@ import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts
 import type { Broadcasts } from './broadcasts.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import type { Routing } from './delivery/router.ts'
+import { ENTRY_BYTES } from './state/retained-table.ts'
+import type { Subscriptions } from './subscriptions.ts'
 import type { PublishResult } from './types/client.ts'
 import type { Sender } from './types/crossing.ts'
 import { PUBLISH_LIMITS } from './types/limits.ts'
 import { hasMoreLevels, isValidName, matches } from './types/names.ts'
 import { hasRetain, noteOf, type Qos, qosOf } from './types/options.ts'
-import { ENTRY_BYTES } from './state/retained-table.ts'
-import type { Subscriptions } from './subscriptions.ts'
 
 /** After so many copies, publishers wait for the next turn. */
 const COPIES_PER_TURN = 32_768

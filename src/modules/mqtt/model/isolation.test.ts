@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { CLEAN, SessionsFixture, topicMessage } from '../test-kit/test-sessions.ts'
-import { PERMIT_ALL } from './types/permit.ts'
 import type { Outlet } from './state/session.ts'
+import { PERMIT_ALL } from './types/permit.ts'
 
 const BLIND = { ...PERMIT_ALL, mayReceive: () => false }
 

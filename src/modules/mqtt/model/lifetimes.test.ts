@@ -27,9 +27,9 @@ describe('a persistent session', () => {
     test.send('a', 'x'.repeat(2048))
     await test.pass(0)
     const { broker, clock } = test.test
-    await clock.advanceUntilSettled(broker.holders.update(), 1000)
+    await clock.advanceUntilSettled(broker.retention.holders.update(), 1000)
     assert.match(
-      broker.holders.text,
+      broker.retention.holders.text,
       /: MQTT session 'my laptop' 2 KiB \(ternmq session delete 'my laptop'\)$/,
     )
   })

@@ -1,11 +1,11 @@
 import { MqError } from '../../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../../base/steps.ts'
 import { type ClientParts, ConnectedClient } from './connected-client.ts'
-import { type ConnectRequest, type EndCause, NEVER_SECONDS, type SessionLink } from './types/client.ts'
-import { firstLevelOf, withoutShare } from './types/names.ts'
 import { SPACES } from './state/parts.ts'
 import type { Session } from './state/session.ts'
 import { SESSION_BYTES } from './state/session-table.ts'
+import { type ConnectRequest, type EndCause, NEVER_SECONDS, type SessionLink } from './types/client.ts'
+import { firstLevelOf, withoutShare } from './types/names.ts'
 import type { Wills } from './wills.ts'
 
 /** The wills of returning clients may exceed the memory limit, so that these can still read their backlogs. */

@@ -1,6 +1,7 @@
-import type { SessionsReport } from './types/admin-reports.ts'
-import type { Broker } from '../../../broker/broker.ts'
 import { ReportSlices } from '../../../broker/admin/reports/report-page.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { mqttModel } from './mqtt-model.ts'
+import type { SessionsReport } from './types/admin-reports.ts'
 
 export interface Backlogs {
   messages: number
@@ -11,7 +12,11 @@ export interface Backlogs {
 }
 
 /** Takes constant time. */
-export function sessionsReport({ host, sessions: { counts, totals } }: Broker): SessionsReport {
+export function sessionsReport(broker: Broker): SessionsReport {
+  const { host } = broker
+  const {
+    sessions: { counts, totals },
+  } = broker.feature(mqttModel)
   const { dropped: drops, lastLimitMs, received, refused: refusals, sent } = totals
   const limitAgeMs = lastLimitMs === 0 ? undefined : Math.max(host.clock.nowMs() - lastLimitMs, 0)
   return { ...counts, received, sent, drops, refusals, limitAgeMs }
@@ -24,7 +29,7 @@ export function sessionsReport({ host, sessions: { counts, totals } }: Broker): 
 export async function backlogCensus(broker: Broker): Promise<Backlogs> {
   const sums = { messages: 0, bytes: 0, inFlight: 0, longest: 0, shared: 0 }
   if (!broker.queues.isServing) return sums
-  const [{ reports }, slices] = [broker.sessions, new ReportSlices(broker)]
+  const [{ reports }, slices] = [broker.feature(mqttModel).sessions, new ReportSlices(broker)]
   for (const id of reports.ids()) {
     const { backlog = 0, backlogBytes = 0, inFlight = 0 } = reports.session(id) ?? {}
     sums.messages += backlog

@@ -165,6 +165,10 @@ describe('Sessions', () => {
     const test = new SessionsFixture()
     const levels: string[] = []
     test.sessions.crossing = {
+      mappings: [],
+      topicNamedBy: () => undefined,
+      topicFor: () => undefined,
+      prepareFilters: () => undefined,
       repeated: () => 0,
       admitFilter: () => true,
       filtersChanged: (level, isUsed) => levels.push(`${level} ${isUsed}`),

@@ -2,12 +2,12 @@ import type { MessageLookup } from '../../../broker/queues/journal/message-looku
 import { Dealer } from './delivery/dealer.ts'
 import type { DeliveryParts } from './delivery/delivery-parts.ts'
 import { type FeedParts, RetainedFeed } from './delivery/retained-feed.ts'
+import { SUBSCRIPTION_BYTES } from './state/filters.ts'
+import type { Route, Session, Share, Subscriber, Subscription } from './state/session.ts'
 import type { SubscribeResult } from './types/client.ts'
 import { hasMoreLevels, isShared, isValidFilter, withoutShare } from './types/names.ts'
 import { type FilterOptions, grantOf } from './types/options.ts'
 import type { SessionPermit } from './types/permit.ts'
-import { SUBSCRIPTION_BYTES } from './state/filters.ts'
-import type { Route, Session, Share, Subscriber, Subscription } from './state/session.ts'
 
 /** So many steps usually show that a filter matches no retained message. */
 const PROBE_STEPS = 32

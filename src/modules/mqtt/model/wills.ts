@@ -5,10 +5,10 @@ import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Definitions } from '../../../broker/queues/model/queue-owner.ts'
 import { RETRY_MS } from './delivery/delivery-parts.ts'
 import type { Intake } from './intake.ts'
-import type { ConnectRequest } from './types/client.ts'
-import type { SessionPermit } from './types/permit.ts'
 import { type BaseParts, KINDS } from './state/parts.ts'
 import { parseWill, willText } from './state/will-text.ts'
+import type { ConnectRequest } from './types/client.ts'
+import type { SessionPermit } from './types/permit.ts'
 
 /** See `Intake.charge`. */
 const COPIES_PER_WILL = 128

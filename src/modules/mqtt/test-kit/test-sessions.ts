@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict'
 import type { QueueMessage } from '../../../broker/queues/model/queue-message.ts'
+import { messageWith, QueuesFixture, textOf } from '../../../broker/test-kit/test-queues.ts'
+import { mqttModel } from '../model/mqtt-model.ts'
+import type { Sessions } from '../model/sessions.ts'
 import {
   type CloseReason,
   type ConnectRequest,
@@ -15,8 +18,6 @@ import type { SessionLimits } from '../model/types/limits.ts'
 import { SESSION_FORMAT } from '../model/types/names.ts'
 import { type FilterOptions, hasRetain, identifierOf, type Qos, qosOf } from '../model/types/options.ts'
 import { PERMIT_ALL } from '../model/types/permit.ts'
-import type { Sessions } from '../model/sessions.ts'
-import { messageWith, QueuesFixture, textOf } from '../../../broker/test-kit/test-queues.ts'
 
 export const CLEAN: Partial<ConnectRequest> = { isCleanStart: true, expirySeconds: 0 }
 
@@ -112,7 +113,7 @@ export class TestLink implements SessionLink {
 /** The sessions of a broker that can crash. */
 export class SessionsFixture extends QueuesFixture {
   get sessions(): Sessions {
-    return this.test.broker.sessions
+    return this.test.broker.feature(mqttModel).sessions
   }
 
   limit(limits: Partial<SessionLimits>): void {

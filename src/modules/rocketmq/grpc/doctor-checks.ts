@@ -1,8 +1,8 @@
 import { endpointText } from '../../../base/written/address.ts'
-import { encodeGrpcProbe } from './codec/grpc-probe.ts'
 import type { PortChecks } from '../../../protocol/model/port-checks.ts'
 import { GRPC_ADDRESS_INFO, GRPC_MARKS_INFO, GRPC_OFF_INFO } from '../../../protocol/model/port-facts.ts'
 import { GRPC_ROUTE } from '../model/bodies/grpc-calls.ts'
+import { encodeGrpcProbe } from './codec/grpc-probe.ts'
 
 export const grpcChecks: PortChecks = {
   title: 'gRPC',

@@ -3,8 +3,8 @@ import type { Endpoint } from '../../../base/host.ts'
 import { endpointOf, isLoopback } from '../../../base/written/address.ts'
 import type { ClusterNode } from '../../../cluster/cluster-node.ts'
 import type { Advertised } from '../../../cluster/process-parts.ts'
-import type { GrpcPorts } from '../model/bodies/grpc-route.ts'
 import type { PortState } from '../../contract/service.ts'
+import type { GrpcPorts } from '../model/bodies/grpc-route.ts'
 
 type Member = Pick<
   ClusterNode,

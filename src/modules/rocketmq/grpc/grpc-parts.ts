@@ -1,8 +1,8 @@
 import type { AccessControl } from '../../../access/access-control.ts'
 import type { Endpoint } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
-import type { ForwardedCall } from '../model/bodies/forwarded-call.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
+import type { ForwardedCall } from '../model/bodies/forwarded-call.ts'
 
 /** Settings of the gateway, with the names that they have in RocketMQ's proxy. They are read at each use. */
 export interface GrpcSettings {

@@ -3,6 +3,7 @@ import { consumingAccess, groupAccess, topicAccess } from '../../../auth/accesse
 import type { Access } from '../../../auth/policy.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { parseRecallHandle } from '../../../protocol/message/recall-handle.ts'
+import { rocketmqModel } from '../model/rocketmq-model.ts'
 import type { Call } from './call.ts'
 import type { ClientSessions } from './clients/client-sessions.ts'
 import { syncLiteSubscription } from './clients/lite-subscription.ts'
@@ -132,7 +133,7 @@ export function clientHandlers({
     NotifyClientTermination: {
       permissions: membership,
       handle: ({ group }, call) => {
-        if (group) broker.lite.subscriptions.end(group.name, call.caller.clientId)
+        if (group) broker.feature(rocketmqModel).lite.subscriptions.end(group.name, call.caller.clientId)
         sessions.terminated(call.caller)
         renewal.terminated(call.caller.key)
         call.respond(StatusOnly, { status: OK })

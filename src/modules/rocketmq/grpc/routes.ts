@@ -3,6 +3,7 @@ import { SetTable } from '../../../base/set-table.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { isIpV6 } from '../../../protocol/bytes/host-address.ts'
 import { isReadable, isWritable } from '../../../protocol/model/permission.ts'
+import { rocketmqModel } from '../model/rocketmq-model.ts'
 import { addressesFor, apartFrom, canLookElsewhere, portsFor } from './client-addresses.ts'
 import { type Draft, encodeFramed } from './codec/codec.ts'
 import {
@@ -92,7 +93,8 @@ export class Routes {
         `topic ${topic} has no readable queue. Change that with ternmq topic perm`,
       )
     const isFifo =
-      this.#broker.groups.get(group)?.consumeMessageOrderly && !this.#broker.lite.isBound(group, topic)
+      this.#broker.groups.get(group)?.consumeMessageOrderly &&
+      !this.#broker.feature(rocketmqModel).lite.isBound(group, topic)
     const assignments = readable.flatMap((route) => {
       const shared = {
         topic: request.topic,

@@ -8,19 +8,22 @@ import { RequestAudit, type RequestAuditParts } from './audit/request-audit.ts'
 import { RequestGuard } from './guard/request-guard.ts'
 import { Senders } from './guard/senders.ts'
 import { QuotaThrottle } from './quotas/quota-throttle.ts'
-import { declarationOf, isSupported } from './requests.ts'
+import type { RequestTable } from './requests.ts'
 
 /** What a server gives its gateway for the checks and the audit log. */
-export type GuardParts = Pick<RequestAuditParts, 'access' | 'showsSetting' | 'sources'>
+export type GuardParts = Pick<RequestAuditParts, 'access' | 'requests' | 'showsSetting' | 'sources'>
 
 /** The dispatcher of a broker or NameServer. It applies the declaration of each request before its handler. */
 export class GuardedDispatcher extends RequestDispatcher {
   readonly senders: Senders
+  readonly #requests: RequestTable
 
   constructor(given: Omit<RequestAuditParts, 'declarationOf'>) {
-    const { access, sources } = given
+    const { access, requests, sources } = given
+    const { declarationOf } = requests
     const { auditLog, authority, host, quotas } = access
     super(new SparseLog(host.log, host.clock))
+    this.#requests = requests
     const parts = { ...given, declarationOf }
     this.guard = authority && new RequestGuard(parts)
     this.watcher = new RequestAudit(parts)
@@ -38,7 +41,7 @@ export class GuardedDispatcher extends RequestDispatcher {
 
   protected override checkNew(code: number): void {
     super.checkNew(code)
-    if (!isSupported(code))
+    if (!this.#requests.isSupported(code))
       throw new MqError(
         'internal',
         `request code ${code} has no declaration beside its handler: see requests.ts`,

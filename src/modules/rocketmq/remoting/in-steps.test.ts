@@ -2,7 +2,6 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Peer } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { encodeHeartbeatData } from '../../../protocol/body/heartbeat-data.ts'
 import { decodeLockedQueues, encodeLockBatch } from '../../../protocol/body/lock-batch.ts'
 import { type HandlerFamily, Request, type Response } from '../../../protocol/frame/request.ts'
@@ -14,6 +13,8 @@ import {
 } from '../../../protocol/model/subscription-group-config.ts'
 import { parseTagExpression } from '../../../protocol/model/tag-expression.ts'
 import { encodeTopicConfigList, topicConfig } from '../../../protocol/model/topic-config.ts'
+import { ModuleFixture } from '../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../model/rocketmq-model.ts'
 import { groupHandlers } from './admin/groups.ts'
 import { consumeProgressHandlers } from './admin/progress-requests.ts'
 import { topicHandlers } from './admin/topics.ts'
@@ -28,7 +29,7 @@ const names = (length: number): string[] => Array.from({ length }, (_, index) =>
 
 /** Calls the handlers of a broker. */
 class Asker {
-  readonly test = BrokerFixture.open()
+  readonly test = ModuleFixture.open()
   readonly broker: Broker = this.test.broker
   /** Number of times that the connection was held back. */
   heldCount = 0
@@ -146,7 +147,7 @@ describe('requests with thousands of entries', () => {
       const body = encodeLockBatch({ consumerGroup: 'g', clientId: 'c', onlyThisBroker: false, queues })
       const response = asker.begin(RequestCode.LOCK_BATCH_MQ, body)
       asker.when(
-        () => broker.locks.has('g'),
+        () => broker.feature(rocketmqModel).locks.has('g'),
         () => broker.deletions.deleteTopic('w'),
       )
       const locked = decodeLockedQueues(bodyOf(await asker.result(response)))

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import { declarationOf } from './requests.ts'
+import { ALL_CODES, allRequests } from '../../../server/test-kit/test-requests.ts'
 import { TestGateway } from './test-kit/test-gateway.ts'
 
 describe('the declarations of requests', () => {
   it('exist for each code, and audit each change that a slave refuses, other than its previews', () => {
-    for (const [name, code] of Object.entries(RequestCode)) {
-      const { atSlave, audit } = declarationOf(code) ?? assert.fail(name)
+    for (const [name, code] of Object.entries(ALL_CODES)) {
+      const { atSlave, audit } = allRequests.declarationOf(code) ?? assert.fail(name)
       if (atSlave === 'change' && !name.startsWith('TERN_CHECK_')) assert.notEqual(audit, 'none', name)
     }
   })

@@ -1,13 +1,15 @@
-import type { Declaration } from '../../../auth/requests/declaration.ts'
+import type { AdminCall } from '../../../auth/requests/admin-call.ts'
+import type { Declaration, DeclarationOf } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import { namesrvConfigRequests } from '../../../nameserver/config-handlers.ts'
 import { kvRequests } from '../../../nameserver/kv-handlers.ts'
 import { registrationRequests } from '../../../nameserver/routes/broker-handlers.ts'
 import { routeRequests } from '../../../nameserver/routes/route-handlers.ts'
 import { namesrvTopicRequests } from '../../../nameserver/routes/topic-handlers.ts'
-import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
-import { alertRequests } from './admin/alert-requests.ts'
+import { RequestCode, type RequestCodeName, requestCodeName } from '../../../protocol/frame/request-code.ts'
 import { authAdminRequests } from '../../../security/requests/auth-admin.ts'
+import { plainAclAdminRequests } from '../../../security/requests/plain-acl-admin.ts'
+import { alertRequests } from './admin/alert-requests.ts'
 import { brokerInfoRequests } from './admin/broker-info.ts'
 import { catalogueRequests } from './admin/catalogue-requests.ts'
 import { coldReadRequests } from './admin/cold-read-requests.ts'
@@ -17,7 +19,6 @@ import { importRequests } from './admin/import-requests.ts'
 import { messageRequests } from './admin/messages.ts'
 import { pendingRequests } from './admin/pending-requests.ts'
 import { permissionTestRequests } from './admin/permission-test.ts'
-import { plainAclAdminRequests } from '../../../security/requests/plain-acl-admin.ts'
 import { progressRequests } from './admin/progress-requests.ts'
 import { protocolRequests } from './admin/protocol-requests.ts'
 import { reportRequests } from './admin/report-requests.ts'
@@ -40,15 +41,12 @@ import { popPollingRequests } from './consume/pop-polling.ts'
 import { popQueryRequests } from './consume/pop-queries.ts'
 import { pullRequests } from './consume/pull.ts'
 import { retryRequests } from './consume/retry.ts'
-import { deviceRequests } from '../../mqtt/admin/requests/device-requests.ts'
-import { hostRequests } from '../../amqp/admin/requests/host-requests.ts'
 import { liteRequests } from './lite/lite-requests.ts'
 import { memberRequests } from './member/member-requests.ts'
 import { endTransactionRequests } from './send/end-transaction.ts'
 import { recallRequests } from './send/recall.ts'
 import { replyRequests } from './send/replies.ts'
 import { sendRequests } from './send/send.ts'
-import { sessionRequests } from '../../mqtt/admin/requests/session-requests.ts'
 import { unsupportedRequests } from './unsupported-requests.ts'
 
 /** The declarations of all files with handlers. A member of a Raft group needs them also while it has no broker. */
@@ -67,9 +65,6 @@ const families = [
   coldReadRequests,
   brokerConfigRequests,
   groupRequests,
-  deviceRequests,
-  sessionRequests,
-  hostRequests,
   importRequests,
   messageRequests,
   pendingRequests,
@@ -122,12 +117,34 @@ for (const family of [...families, unsupported]) {
   }
 }
 
-/** Undefined for a code that RocketMQ does not have. No user may send it. */
-export function declarationOf(code: number): Declaration | undefined {
-  return byCode.get(code)
-}
+/** The requests of a server: those of this gateway, and the admin calls of the modules. */
+export class RequestTable {
+  readonly #calls = new Map<number, AdminCall>()
 
-/** Whether a file with handlers declares this request. */
-export function isSupported(code: number): boolean {
-  return supportedCodes.has(code)
+  /** @throws MqError internal if two requests have the same code */
+  constructor(calls: readonly AdminCall[] = []) {
+    for (const call of calls) {
+      const other = this.nameOf(call.code)
+      if (other)
+        throw new MqError('internal', `requests ${other} and ${call.name} both have the code ${call.code}`)
+      this.#calls.set(call.code, call)
+    }
+  }
+
+  /** Undefined for an unknown code. No user may send it. */
+  readonly declarationOf: DeclarationOf = (code) => byCode.get(code) ?? this.#calls.get(code)
+
+  /** Undefined for a request of this gateway. */
+  callOf(code: number): AdminCall | undefined {
+    return this.#calls.get(code)
+  }
+
+  nameOf(code: number): string | undefined {
+    return requestCodeName(code) ?? this.#calls.get(code)?.name
+  }
+
+  /** Whether this request has a declaration beside a handler. */
+  isSupported(code: number): boolean {
+    return supportedCodes.has(code) || this.#calls.has(code)
+  }
 }

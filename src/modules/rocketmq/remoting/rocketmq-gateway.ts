@@ -42,7 +42,6 @@ import { SlaveGuard } from './guard/slave-guard.ts'
 import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 import { liteHandlers } from './lite/lite-requests.ts'
 import type { MemberPort } from './member/member-port.ts'
-import { declarationOf } from './requests.ts'
 import { endTransactionHandlers, transactionHandlers } from './send/end-transaction.ts'
 import { recallHandlers } from './send/recall.ts'
 import { replyHandlers } from './send/replies.ts'
@@ -87,6 +86,7 @@ export class RocketmqGateway implements Gateway {
     this.#broker = broker
     this.#cluster = cluster
     const { clock, net, log } = broker.host
+    const { declarationOf } = parts.guard.requests
     this.#dispatcher = new GuardedDispatcher({
       ...parts.guard,
       clusterName: broker.settings.brokerClusterName,
@@ -108,7 +108,7 @@ export class RocketmqGateway implements Gateway {
       turn,
       dispatcher: this.#dispatcher,
       budget,
-      onClosed: ({ id }) => broker.connectionClosed(id),
+      onClosed: ({ id }) => broker.lifecycle.connectionClosed(id),
     })
     this.channels = new ClientChannels(parts.memberPort?.server.connections ?? this.#server.connections)
     const { client, placements, registration } = cluster
@@ -119,7 +119,7 @@ export class RocketmqGateway implements Gateway {
     this.#memberPort?.opened({
       access: parts.guard.access,
       requests: this.#dispatcher,
-      connectionClosed: (id) => broker.connectionClosed(id),
+      connectionClosed: (id) => broker.lifecycle.connectionClosed(id),
     })
     if (!this.#memberPort) this.#server.watch()
   }
@@ -153,7 +153,7 @@ export class RocketmqGateway implements Gateway {
   async drain(): Promise<void> {
     this.#statics.stop()
     this.#dispatcher.isShuttingDown = true
-    this.#broker.refuseWaiting()
+    this.#broker.lifecycle.refuseWaiting()
     await this.#server.close()
   }
 

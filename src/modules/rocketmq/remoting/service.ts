@@ -1,32 +1,35 @@
 import { endpointText } from '../../../base/written/address.ts'
 import { ADVERTISED_INFO, TERNMQ_VERSION_INFO } from '../../../protocol/body/cluster-info.ts'
 import type { Request } from '../../../protocol/frame/request.ts'
+import { roleCheck } from '../../contract/admin-handlers.ts'
 import type { GatewayContext, GatewayFactory } from '../../contract/gateway.ts'
+import type { VisibleQueues } from '../../contract/management.ts'
 import type { LeaderWait, Router, Service, ServiceContext } from '../../contract/service.ts'
 import { alertHandlers } from './admin/alert-requests.ts'
 import { protocolHandlers } from './admin/protocol-requests.ts'
-import { roleCheck, roleHandlers } from './admin/role-requests.ts'
+import { roleHandlers } from './admin/role-requests.ts'
 import { tierHandlers } from './admin/tier-requests.ts'
 import { trendHandlers } from './admin/trend-requests.ts'
 import { upgradeHandlers } from './admin/upgrade-request.ts'
 import { leaderHistoryHandlers } from './audit/history-requests.ts'
 import { relayHandlers } from './clients/relay-requests.ts'
-import { deviceHandlers } from '../../mqtt/admin/requests/device-requests.ts'
 import { Sources } from './guard/sources.ts'
-import { hostHandlers } from '../../amqp/admin/requests/host-requests.ts'
-import { holdersSeenBy, Visit } from '../../amqp/admin/requests/visit.ts'
 import { MemberPort } from './member/member-port.ts'
 import { memberHandlers } from './member/member-requests.ts'
+import { RequestTable } from './requests.ts'
 import { RocketmqGateway } from './rocketmq-gateway.ts'
-import { sessionHandlers } from '../../mqtt/admin/requests/session-requests.ts'
+
+const NO_QUEUES: VisibleQueues = { sees: () => false, seesPast: () => false }
 
 /** The remoting protocol in one process. Its gateways also handle the requests that manage the server. */
 export class RocketmqService implements Service {
   readonly #context: ServiceContext<object>
+  readonly #requests: RequestTable
   #memberPort: MemberPort | undefined
 
   constructor(context: ServiceContext<object>) {
     this.#context = context
+    this.#requests = new RequestTable(context.management.requests.flatMap(({ calls }) => calls))
   }
 
   async load(): Promise<GatewayFactory> {
@@ -34,7 +37,7 @@ export class RocketmqService implements Service {
   }
 
   relay(group: LeaderWait): Router {
-    this.#memberPort = new MemberPort(this.#context, group)
+    this.#memberPort = new MemberPort(this.#context, group, this.#requests)
     return this.#memberPort
   }
 
@@ -44,30 +47,34 @@ export class RocketmqService implements Service {
     const sources = new Sources(originKey)
     const gateway: RocketmqGateway = new RocketmqGateway(broker, {
       ...{ turn, budget, cluster, config },
-      guard: { access, sources, showsSetting },
+      guard: { access, requests: this.#requests, sources, showsSetting },
       memberPort: this.#memberPort,
       holdersFor: (request) =>
-        holdersSeenBy({ access, broker, management, senders: gateway.senders }, request),
+        broker.retention.holders.textFor(({ name, owner }) =>
+          owner && 'vhost' in owner
+            ? visibleQueues(request).sees(owner.vhost, name)
+            : (owner?.topics.some(gateway.senders.readable(request)) ?? true),
+        ),
       extendedFacts: () => ({
         [ADVERTISED_INFO]: endpointText(broker.settings.advertised),
         ...management.facts(),
         [TERNMQ_VERSION_INFO]: broker.store.features.release.version,
       }),
     })
+    const parts = { access, broker, management, senders: gateway.senders }
+    const ofQueues = management.requests.find((each) => each.visibleQueues)
+    const visibleQueues = (request: Request): VisibleQueues =>
+      ofQueues?.visibleQueues?.(parts, request) ?? NO_QUEUES
     const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)
     for (const family of management.accountHandlers(broker)) gateway.add(family)
     gateway.add(protocolHandlers(management.protocols))
-    for (const handlers of [hostHandlers, sessionHandlers])
-      gateway.add(handlers({ access, broker, management, senders: gateway.senders }))
+    for (const each of management.requests) gateway.add(each.handlers(parts))
     gateway.add(relayHandlers(cluster, management))
     gateway.add(leaderHistoryHandlers(leaders))
-    gateway.add(deviceHandlers({ access, broker, management }))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(tierHandlers(broker))
     gateway.add(trendHandlers(broker))
-    const visitOf = (request: Request): Visit =>
-      new Visit({ access, broker, management, senders: gateway.senders }, request)
-    gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer), visitOf))
+    gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer), visibleQueues))
     if (cluster.roleChanges) gateway.add(roleHandlers(cluster.roleChanges, mayChange))
     if (cluster.memberChanges) gateway.add(memberHandlers(cluster.memberChanges, roleCheck(mayChange)))
     return gateway

@@ -3,13 +3,16 @@ import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { below } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
-import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
-import { retryTopicOf } from '../../../protocol/model/names.ts'
-import { countPending } from '../model/admin/pending-counts.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { MarkScope } from '../../../broker/tables/metadata/deletion-marks.ts'
+import { TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
+import { ensureRetryTopic } from '../../../broker/topics/retries/retry-topic.ts'
+import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
+import { retryTopicOf } from '../../../protocol/model/names.ts'
+import { ModuleFixture } from '../../test-kit/module-fixture.ts'
+import { countPending } from '../model/admin/pending-counts.ts'
 import { PLAIN_PULL } from '../model/pull/message-puller.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../model/rocketmq-model.ts'
 import { TestPops } from './test-pops.ts'
 
 /** `%RETRY%a_b_c` has three owners, and `%RETRY%a_b` has two. */
@@ -39,7 +42,7 @@ export class OwnersModel {
   /** The messages of the present topics, by body. */
   readonly #sent = new Map<string, { readonly topic: string; isDelayed: boolean }>()
   #disk: FaultyDisk
-  #test: BrokerFixture
+  #test: ModuleFixture
 
   constructor(seed: number) {
     this.#seed = seed
@@ -88,10 +91,10 @@ export class OwnersModel {
     return this.#test.broker
   }
 
-  #open(clock: VirtualClock): BrokerFixture {
+  #open(clock: VirtualClock): ModuleFixture {
     const store = { commitLogFileBytes: 65_536 }
     const settings = { isRaftMember: this.#seed % 4 >= 2 }
-    const test = BrokerFixture.make({ host: testHost(this.#disk, clock), store, settings })
+    const test = ModuleFixture.make({ host: testHost(this.#disk, clock), store, settings })
     // as at an old feature level, where owners must share a queue
     if (this.#seed % 2 === 1) test.broker.store.features.allows = () => false
     test.broker.open()
@@ -130,8 +133,9 @@ export class OwnersModel {
         if (this.#handle({ group, topic }, held.message, mayFail)) await pops.ack(held)
       return
     }
-    const { groups, retry } = this.#broker
-    const { name } = retry.retryTopic(groups.forUse(group))
+    const { groups, topics } = this.#broker
+    const { retry } = this.#broker.feature(rocketmqModel)
+    const { name } = ensureRetryTopic(topics, groups.forUse(group))
     for (const message of [...(await this.#pull(group, topic)), ...(await this.#pull(group, name))]) {
       const origin = message.properties.get('RETRY_TOPIC') ?? message.topic
       if (this.#handle({ group, topic: origin }, message, mayFail)) continue
@@ -141,7 +145,8 @@ export class OwnersModel {
   }
 
   async #pull(group: string, topic: string): Promise<MessageExt[]> {
-    const { offsets, puller, store } = this.#broker
+    const { offsets, store } = this.#broker
+    const { puller } = this.#broker.feature(rocketmqModel)
     const queueOffset = offsets.find(group, topic)?.get(0) ?? 0
     const pull = puller.begin({
       ...{ connectionId: 0, group, topic, queueId: 0, queueOffset, countMax: 32, bytesMax: 65_536 },

@@ -1,17 +1,18 @@
 import assert from 'node:assert/strict'
+import { QueuesFixture } from '../../../broker/test-kit/test-queues.ts'
 import { decodeMessage } from '../../../protocol/message/message-codec.ts'
 import { ORDER_REVIVE_QUEUE_ID } from '../../../protocol/message/pop-handle.ts'
 import { LITE_TOPIC_PROPERTY, lightNameOf } from '../../../protocol/model/lite-names.ts'
-import type { LiteSubscription } from '../model/lite/lite-subscription.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../../protocol/model/topic-config.ts'
 import type { AppendWaiter } from '../../../store/append/pending-appends.ts'
 import type { LightPulled } from '../model/lite/consume/light-pulls.ts'
+import type { LiteSubscription } from '../model/lite/lite-subscription.ts'
 import type { LiteTopics } from '../model/lite/lite-topics.ts'
 import type { HeldMessage } from '../model/pop/pop-acks.ts'
 import type { PopResult } from '../model/pop/pop-request.ts'
 import { PLAIN_PULL, type PullRequest } from '../model/pull/message-puller.ts'
-import { QueuesFixture } from '../../../broker/test-kit/test-queues.ts'
+import { rocketmqModel } from '../model/rocketmq-model.ts'
 
 const peer = {
   id: 1,
@@ -31,7 +32,7 @@ export class LiteFixture extends QueuesFixture {
   #sentCount = 0
 
   get lite(): LiteTopics {
-    return this.test.broker.lite
+    return this.test.broker.feature(rocketmqModel).lite
   }
 
   /** @param attributes both get them */
@@ -96,7 +97,8 @@ export class LiteFixture extends QueuesFixture {
   }
 
   async ack(messages: readonly HeldMessage[]): Promise<void> {
-    for (const message of messages) this.test.broker.acksOf(message).ack(message, assert.ok)
+    for (const message of messages)
+      this.test.broker.feature(rocketmqModel).acksOf(message).ack(message, assert.ok)
     await this.stored()
   }
 

@@ -1,9 +1,10 @@
 import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
 import { ORDER_REVIVE_QUEUE_ID } from '../../../protocol/message/pop-handle.ts'
+import type { ModuleFixture } from '../../test-kit/module-fixture.ts'
 import type { ChangedHandle, HeldMessage } from '../model/pop/pop-acks.ts'
 import type { PopRequest, PopResult } from '../model/pop/pop-request.ts'
 import type { PopWaiter } from '../model/pop/pop-requests.ts'
-import type { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
+import { rocketmqModel } from '../model/rocketmq-model.ts'
 
 /** A popped message that a test holds. */
 export interface TestHeld extends HeldMessage {
@@ -13,10 +14,10 @@ export interface TestHeld extends HeldMessage {
 
 /** A group that pops from one topic of a test broker. */
 export class TestPops {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly request: PopRequest
 
-  constructor(test: BrokerFixture, request: Partial<PopRequest> = {}) {
+  constructor(test: ModuleFixture, request: Partial<PopRequest> = {}) {
     this.test = test
     this.request = {
       group: 'billing',
@@ -38,7 +39,8 @@ export class TestPops {
    * @returns the delivered messages; undefined if the pop could not be recorded
    */
   async pop(request: Partial<PopRequest> = {}): Promise<TestHeld[] | undefined> {
-    const { pops, store } = this.test.broker
+    const { store } = this.test.broker
+    const { pops } = this.test.broker.feature(rocketmqModel)
     const pop = pops.popper.begin({ ...this.request, ...request })
     let stored: boolean | undefined
     let result: PopResult
@@ -67,7 +69,7 @@ export class TestPops {
    */
   async ack(message: HeldMessage): Promise<boolean | undefined> {
     let stored: boolean | undefined
-    this.test.broker.pops.acks.ack(message, (isStored) => {
+    this.test.broker.feature(rocketmqModel).pops.acks.ack(message, (isStored) => {
       stored = isStored
     })
     await this.test.clock.settle()
@@ -80,7 +82,7 @@ export class TestPops {
    */
   async change<Held extends HeldMessage>(message: Held, invisibleMs: number): Promise<Held | undefined> {
     let changed: ChangedHandle | undefined
-    this.test.broker.pops.acks.changeInvisible(message, invisibleMs, (handle) => {
+    this.test.broker.feature(rocketmqModel).pops.acks.changeInvisible(message, invisibleMs, (handle) => {
       changed = handle
     })
     await this.test.clock.settle()

@@ -3,13 +3,15 @@ import { type ErrorKind, MqError } from '../../../base/errors.ts'
 import type { HeapBudget } from '../../../base/heap-budget.ts'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import type { BrokerSettings } from '../../../broker/broker-settings.ts'
+import { silentChannel } from '../../../broker/test-kit/broker-fixture.ts'
 import type { MessageExt } from '../../../protocol/message/message-codec.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
 import type { StoreSettings } from '../../../store/store-settings.ts'
 import { TEST_START_MS, testHost } from '../../../store/test-kit/test-store.ts'
-import type { BrokerSettings } from '../../../broker/broker-settings.ts'
+import { ModuleFixture } from '../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../model/rocketmq-model.ts'
 import type { EndRequest } from '../model/transaction/half-messages.ts'
-import { BrokerFixture, silentChannel } from '../../../broker/test-kit/broker-fixture.ts'
 
 /** Identifies a half message, as in the response to its producer. */
 export interface Half {
@@ -35,7 +37,7 @@ export const TX_GROUP = 'tx-group'
 
 /** A broker with producers of transactions. */
 export class TestTransactions {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly disk: FaultyDisk
   /** Checks that producers have received. */
   readonly checks: TransactionCheck[] = []
@@ -46,7 +48,7 @@ export class TestTransactions {
     this.disk = disk
     this.#options = options
     const { bootId, ...parts } = options
-    this.test = BrokerFixture.open({ host: { ...testHost(disk, clock), bootId }, ...parts })
+    this.test = ModuleFixture.open({ host: { ...testHost(disk, clock), bootId }, ...parts })
     this.test.channelOf = (connectionId) => ({
       ...silentChannel,
       // copies the message, because its memory is reused
@@ -119,7 +121,9 @@ export class TestTransactions {
     const request = { group: TX_GROUP, ...half, ending, isFromCheck: false, ...more }
     return new Promise((resolve, reject) => {
       try {
-        this.test.broker.transactions.end(request, (error) => resolve(error?.kind ?? 'ok'))
+        this.test.broker
+          .feature(rocketmqModel)
+          .transactions.end(request, (error) => resolve(error?.kind ?? 'ok'))
       } catch (error) {
         if (error instanceof MqError) resolve(error.kind)
         else reject(error)

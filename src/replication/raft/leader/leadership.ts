@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import { majorityOf } from '../../../protocol/model/majority.ts'
-import type { SpaceLeft } from '../../../store/append/intake.ts'
+import type { SpaceLeft } from '../../../store/append/append-priority.ts'
 import type { Engine } from '../engine/engine.ts'
 import type { Peer } from '../links/peer.ts'
 import type { RaftLog } from '../log/raft-log.ts'

@@ -2,7 +2,8 @@ import { MqError } from '../../../../base/errors.ts'
 import type { Disk } from '../../../../base/host.ts'
 import { inTime } from '../../../../base/in-time.ts'
 import { CATALOGUE } from '../../../../base/release.ts'
-import { BrokerFixture, testHost } from '../../../test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../../modules/test-kit/module-fixture.ts'
+import { testHost } from '../../../test-kit/broker-fixture.ts'
 import { Applier } from '../applier.ts'
 import { Keeper } from '../keeper.ts'
 import { SharedChanges } from '../shared-changes.ts'
@@ -10,10 +11,10 @@ import { SharedChanges } from '../shared-changes.ts'
 /** A keeper that has crashed never responds. */
 const CALL_MS = 6000
 
-type Options = NonNullable<Parameters<typeof BrokerFixture.open>[0]> & { readonly disk?: Disk }
+type Options = NonNullable<Parameters<typeof ModuleFixture.open>[0]> & { readonly disk?: Disk }
 
 interface Running {
-  readonly fixture: BrokerFixture
+  readonly fixture: ModuleFixture
   readonly keeper: Keeper
   readonly applier: Applier
 }
@@ -25,17 +26,17 @@ export class TestCatalogue {
   /** The groups that the others can reach. */
   readonly running = new Map<string, Running>()
   /** Called for each opened broker before it applies entries. */
-  prepare: (fixture: BrokerFixture) => void = () => undefined
+  prepare: (fixture: ModuleFixture) => void = () => undefined
   /** With which the catalogue is founded. */
   level = CATALOGUE.level
   readonly #disks = new Map<string, Disk>()
   #starts = 0
 
   /** Starts a group, on its earlier disk if it has one. The first one founds the catalogue. */
-  async start(brokerName: string, { disk, ...options }: Options = {}): Promise<BrokerFixture> {
+  async start(brokerName: string, { disk, ...options }: Options = {}): Promise<ModuleFixture> {
     const random = this.#host.random.fork(`start ${this.#starts++}`)
     const host = options.host ?? { ...testHost(disk ?? this.#disks.get(brokerName), this.clock), random }
-    const fixture = BrokerFixture.open({ ...options, host, settings: { ...options.settings, brokerName } })
+    const fixture = ModuleFixture.open({ ...options, host, settings: { ...options.settings, brokerName } })
     const { broker } = fixture
     const keeper = new Keeper(broker)
     this.prepare(fixture)

@@ -1,12 +1,12 @@
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
 import { deletion } from '../../../../admin/deletion.ts'
+import { type InputOf, oneOf, optional, required, text } from '../../../../admin/option.ts'
+import { type Verb, verb } from '../../../../admin/verb.ts'
+import { amqpCalls } from '../calls.ts'
 import { askHosts, hostOptions, needs } from './host-calls.ts'
 import { createItem, deleteItem } from './host-changes.ts'
 import { listOptions, pageTable } from './host-rows.ts'
 import { tableOption } from './table-option.ts'
-import { type InputOf, oneOf, optional, required, text } from '../../../../admin/option.ts'
-import { type Verb, verb } from '../../../../admin/verb.ts'
 
 const options = {
   exchange: required('exchange', 'the exchange from which messages come'),
@@ -30,8 +30,10 @@ const list = verb('binding', 'list', {
     ...listOptions,
     ...hostOptions,
   },
+  api: { changes: false, rows: 'Binding', record: 'ListSize' },
+  mcp: { about: 'AMQP bindings: which routing keys lead from an exchange to a queue.', paging: 'own' },
   run: async (context, input) =>
-    pageTable(await askHosts(context, RequestCode.TERN_LIST_BINDINGS, input), input, {
+    pageTable(await askHosts(context, amqpCalls.TERN_LIST_BINDINGS, input), input, {
       shown: ['exchange', 'routingKey', 'kind', 'destination', 'arguments'],
       spare: ['kind'],
     }),
@@ -40,15 +42,19 @@ const list = verb('binding', 'list', {
 const create = verb('binding', 'create', {
   about: 'bind a queue or an exchange to an exchange',
   ...ofBinding,
+  api: { changes: true, record: 'CreatedItem' },
+  mcp: { about: 'Binds an AMQP queue or exchange to an exchange.', onlyAdds: true },
   run: (context, input) =>
-    createItem(context, RequestCode.TERN_CREATE_BINDING, fieldsOf(input), titleOf(input)),
+    createItem(context, amqpCalls.TERN_CREATE_BINDING, fieldsOf(input), titleOf(input)),
 })
 
 const remove = deletion('binding', 'delete', {
   about: 'delete the binding with this key and these arguments',
   ...ofBinding,
+  api: { changes: true, record: 'DeletedItem' },
+  mcp: { about: 'Deletes one AMQP binding.' },
   run: (context, input) =>
-    deleteItem(context, RequestCode.TERN_DELETE_BINDING, fieldsOf(input), titleOf(input)),
+    deleteItem(context, amqpCalls.TERN_DELETE_BINDING, fieldsOf(input), titleOf(input)),
 })
 
 export const bindingVerbs: readonly Verb[] = [list, create, remove]

@@ -1,7 +1,8 @@
 import { required } from '../../../../admin/option.ts'
-import { importDefinitions, reportOutput } from '../rabbitmq/definitions.ts'
-import { apiOptions, ManagementApi, pathOf } from '../rabbitmq/management-api.ts'
+import { apiOptions } from '../../../../admin/rabbitmq-links.ts'
 import { done, type Verb, verb } from '../../../../admin/verb.ts'
+import { importDefinitions, reportOutput } from '../rabbitmq/definitions.ts'
+import { ManagementApi, pathOf } from '../rabbitmq/management-api.ts'
 
 const importing = verb('definitions', 'import', {
   about: "add the users, virtual hosts, policies, exchanges, queues and bindings of RabbitMQ's definitions",

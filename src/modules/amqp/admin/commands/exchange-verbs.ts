@@ -1,12 +1,12 @@
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { deletion } from '../../../../admin/deletion.ts'
+import { flag, required, text, textOr } from '../../../../admin/option.ts'
+import { record, type Verb, verb } from '../../../../admin/verb.ts'
+import { amqpCalls } from '../calls.ts'
 import { askHosts, hostOptions, needs } from './host-calls.ts'
 import { createItem, deleteItem } from './host-changes.ts'
 import { listOptions, pageTable, rowOf } from './host-rows.ts'
 import { messageOptions, publish } from './publishing.ts'
 import { tableOption } from './table-option.ts'
-import { flag, required, text, textOr } from '../../../../admin/option.ts'
-import { record, type Verb, verb } from '../../../../admin/verb.ts'
 
 const exchange = required('exchange', 'name of the exchange')
 const ofExchange = { needs, positional: ['exchange'] } as const
@@ -16,8 +16,10 @@ const list = verb('exchange', 'list', {
   empty: 'No exchanges were found.',
   needs,
   options: { ...listOptions, ...hostOptions },
+  api: { changes: false, rows: 'Exchange', record: 'ListSize' },
+  mcp: { about: 'AMQP exchanges with their types.', paging: 'own' },
   run: async (context, input) =>
-    pageTable(await askHosts(context, RequestCode.TERN_LIST_EXCHANGES, input), input, {
+    pageTable(await askHosts(context, amqpCalls.TERN_LIST_EXCHANGES, input), input, {
       shown: ['exchange', 'type', 'isDurable', 'isInternal', 'policy', 'arguments'],
       spare: ['isInternal', 'isDurable', 'policy'],
     }),
@@ -27,7 +29,8 @@ const show = verb('exchange', 'show', {
   about: 'show the type, arguments and policy of an exchange',
   ...ofExchange,
   options: { exchange, ...hostOptions },
-  run: async (context, input) => record(rowOf(await askHosts(context, RequestCode.TERN_GET_EXCHANGE, input))),
+  api: { changes: false, record: 'Exchange' },
+  run: async (context, input) => record(rowOf(await askHosts(context, amqpCalls.TERN_GET_EXCHANGE, input))),
 })
 
 const send = verb('exchange', 'send', {
@@ -35,6 +38,8 @@ const send = verb('exchange', 'send', {
   needs,
   positional: ['exchange', 'body'],
   options: { exchange, routingKey: text('key', 'routing key (default: empty)'), ...messageOptions },
+  api: { changes: true, record: 'PublishedMessage' },
+  mcp: { about: 'Sends one message to an AMQP exchange.', onlyAdds: true },
   run: (context, { routingKey = '', ...input }) => publish(context, { ...input, routingKey }),
 })
 
@@ -49,8 +54,10 @@ const create = verb('exchange', 'create', {
     arguments: tableOption('arguments such as alternate-exchange=unrouted'),
     ...hostOptions,
   },
+  api: { changes: true, record: 'CreatedItem' },
+  mcp: { about: 'Creates a durable AMQP exchange.', onlyAdds: true },
   run: (context, input) =>
-    createItem(context, RequestCode.TERN_CREATE_EXCHANGE, input, `Exchange ${input.exchange}`),
+    createItem(context, amqpCalls.TERN_CREATE_EXCHANGE, input, `Exchange ${input.exchange}`),
 })
 
 const remove = deletion('exchange', 'delete', {
@@ -60,8 +67,10 @@ const remove = deletion('exchange', 'delete', {
   destroys: (input) => input.exchange,
   effect: (input) =>
     `This deletes exchange ${input.exchange} in virtual host ${input.vhost} with its bindings.`,
+  api: { changes: true, record: 'DeletedItem' },
+  mcp: { about: 'Deletes an AMQP exchange with its bindings.' },
   run: (context, input) =>
-    deleteItem(context, RequestCode.TERN_DELETE_EXCHANGE, input, `Exchange ${input.exchange}`),
+    deleteItem(context, amqpCalls.TERN_DELETE_EXCHANGE, input, `Exchange ${input.exchange}`),
 })
 
 export const exchangeVerbs: readonly Verb[] = [list, show, send, create, remove]

@@ -1,5 +1,5 @@
-import { protocolCalls } from './protocol-calls.ts'
 import { textOr } from '../../../../admin/option.ts'
+import { protocolCalls } from './protocol-calls.ts'
 
 export const needs = 'Only TernMQ brokers from 0.12.0 on have virtual hosts.'
 

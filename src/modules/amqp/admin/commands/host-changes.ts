@@ -1,11 +1,12 @@
 import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import type { RequestId } from '../../../../admin/cluster/servers.ts'
 import { counted } from '../../../../admin/output/rows.ts'
 import { done, NothingDeletedError, type Output, type VerbContext } from '../../../../admin/verb.ts'
 import { askHosts } from './host-calls.ts'
 
 type Change = (
   context: VerbContext,
-  code: number,
+  code: RequestId,
   input: BrokerChoice & Fields,
   title: string,
 ) => Promise<Output>
@@ -13,7 +14,7 @@ type Change = (
 /** @param existing the result if the item is not new */
 export async function createItem(
   context: VerbContext,
-  code: number,
+  code: RequestId,
   input: BrokerChoice & Fields,
   title: string,
   existing = `${title} exists with these settings.`,

@@ -1,13 +1,14 @@
-import { MqError } from '../../../../base/errors.ts'
-import { decodeHostReport, type HostPlace } from '../../model/types/host-reports.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { type Cluster, isMaster } from '../../../../admin/cluster/cluster.ts'
 import { isLacking } from '../../../../admin/cluster/lacking-request.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
+import type { HostPlace } from '../../model/types/host-reports.ts'
+import { amqpCalls } from '../calls.ts'
 
 /** Asks a broker where a virtual host is. One that does not know the request is in no catalogue. */
 export async function placeOf(cluster: Cluster, address: string, vhost: string): Promise<HostPlace> {
   try {
-    return decodeHostReport((await cluster.broker(address, RequestCode.TERN_LOCATE_VHOST, { vhost })).body)
+    return decodeJsonReport((await cluster.broker(address, amqpCalls.TERN_LOCATE_VHOST, { vhost })).body)
   } catch (error) {
     if (isLacking(error)) return {}
     throw error

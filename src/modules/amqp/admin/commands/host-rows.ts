@@ -1,11 +1,11 @@
+import { integer, text } from '../../../../admin/option.ts'
+import { JsonOnly, type Output, type Row, table, type Value } from '../../../../admin/verb.ts'
 import {
   BROWSED_BYTES_MAX,
   type HostPage,
   type JsonTable,
   PAGE_ITEMS_MAX,
 } from '../../model/types/host-reports.ts'
-import { integer, text } from '../../../../admin/option.ts'
-import { JsonOnly, type Output, type Row, table, type Value } from '../../../../admin/verb.ts'
 
 export const pageOptions = {
   max: integer(100, { min: 1, max: PAGE_ITEMS_MAX }, 'maximum number of rows'),

@@ -1,8 +1,10 @@
-import { decodeHostReport, type JsonTable } from '../../model/types/host-reports.ts'
-import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
+import type { BrokerAddress, BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import type { RequestId } from '../../../../admin/cluster/servers.ts'
 import { type Option, text } from '../../../../admin/option.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
-import type { BrokerAddress, BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
+import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
+import type { JsonTable } from '../../model/types/host-reports.ts'
 import { ownerOf, placeOf } from './host-place.ts'
 
 interface ProtocolCalls {
@@ -14,7 +16,7 @@ interface ProtocolCalls {
   /** Sends a request to that broker. The other options of the verb are its header fields. */
   ask<Report = JsonTable>(
     context: VerbContext,
-    code: number,
+    code: RequestId,
     input: BrokerChoice & Fields,
     body?: Buffer,
   ): Promise<Report>
@@ -48,7 +50,7 @@ export function protocolCalls(protocol: 'amqp' | 'mqtt'): ProtocolCalls {
     addressOf,
     async ask(context, code, { broker, cluster, ...fields }, body) {
       const address = await addressOf(context, { broker, cluster, vhost: fields.vhost })
-      return decodeHostReport((await context.cluster.broker(address, code, fields, body)).body)
+      return decodeJsonReport((await context.cluster.broker(address, code, fields, body)).body)
     },
   }
 }

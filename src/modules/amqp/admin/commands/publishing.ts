@@ -1,6 +1,6 @@
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { type InputOf, optionalInteger, required, text } from '../../../../admin/option.ts'
 import { done, type Output, type VerbContext } from '../../../../admin/verb.ts'
+import { amqpCalls } from '../calls.ts'
 import { askHosts, hostOptions } from './host-calls.ts'
 import { tableOption } from './table-option.ts'
 
@@ -24,7 +24,7 @@ export async function publish(
     ...fields
   }: InputOf<typeof messageOptions> & { readonly exchange: string; readonly routingKey: string },
 ): Promise<Output> {
-  await askHosts(context, RequestCode.TERN_PUBLISH, fields, Buffer.from(body))
+  await askHosts(context, amqpCalls.TERN_PUBLISH, fields, Buffer.from(body))
   const { exchange, routingKey } = fields
   return done('The message is stored.', { exchange, routingKey })
 }

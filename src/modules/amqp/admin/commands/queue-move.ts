@@ -1,7 +1,7 @@
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { InputOf } from '../../../../admin/option.ts'
 import { counted } from '../../../../admin/output/rows.ts'
 import { done, type Output, type VerbContext } from '../../../../admin/verb.ts'
+import { amqpCalls } from '../calls.ts'
 import { askHosts, type hostOptions, hostsAddress } from './host-calls.ts'
 
 type MoveInput = InputOf<typeof hostOptions> & { readonly queue: string; readonly topic: string }
@@ -13,7 +13,7 @@ type MovedPart = Readonly<Record<'moved' | 'ready' | 'unacked', number>>
 export async function moveQueue(context: VerbContext, input: MoveInput): Promise<Output> {
   const broker = await hostsAddress(context, input)
   const ask = (max?: number): Promise<MovedPart> =>
-    askHosts(context, RequestCode.TERN_MOVE_QUEUE, { ...input, broker, max })
+    askHosts(context, amqpCalls.TERN_MOVE_QUEUE, { ...input, broker, max })
   let part = await ask()
   let { moved } = part
   const total = moved + part.ready

@@ -1,3 +1,10 @@
+import { deletion } from '../../../../admin/deletion.ts'
+import { bodyCells } from '../../../../admin/messages/content-cells.ts'
+import { DecodedRows } from '../../../../admin/messages/decoded-rows.ts'
+import { flag, type InputOf, oneOf, optionalOneOf, required } from '../../../../admin/option.ts'
+import { counted, timeCells } from '../../../../admin/output/rows.ts'
+import { unlessRefused } from '../../../../admin/reports/survey.ts'
+import { done, record, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 import {
   BROWSED_BYTES_MAX,
   type BrowsedMessage,
@@ -7,20 +14,13 @@ import {
   QUEUE_ORDERS,
   type QueueFigures,
 } from '../../model/types/host-reports.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { deletion } from '../../../../admin/deletion.ts'
+import { amqpCalls } from '../calls.ts'
 import { askHosts, hostOptions, hostsAddress, needs } from './host-calls.ts'
 import { askDeletion, createItem, deleteItem } from './host-changes.ts'
 import { bodyBytes, listOptions, pageOptions, pageTable, rowOf } from './host-rows.ts'
 import { messageOptions, publish } from './publishing.ts'
 import { moveQueue } from './queue-move.ts'
 import { tableOption } from './table-option.ts'
-import { bodyCells } from '../../../../admin/messages/content-cells.ts'
-import { DecodedRows } from '../../../../admin/messages/decoded-rows.ts'
-import { flag, type InputOf, oneOf, optionalOneOf, required } from '../../../../admin/option.ts'
-import { counted, timeCells } from '../../../../admin/output/rows.ts'
-import { unlessRefused } from '../../../../admin/reports/survey.ts'
-import { done, record, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 
 const queue = required('queue', 'name of the queue')
 const ofQueue = { needs, positional: ['queue'] } as const
@@ -36,8 +36,14 @@ const list = verb('queue', 'list', {
     ...listOptions,
     ...hostOptions,
   },
+  api: { changes: false, rows: 'Queue', record: 'ListSize' },
+  mcp: {
+    about:
+      'AMQP queues with their ready and unacknowledged messages, consumers and arguments. Sort by ready to find backlogs.',
+    paging: 'own',
+  },
   run: async (context, input) =>
-    pageTable(await askHosts(context, RequestCode.TERN_LIST_QUEUES, input), input, {
+    pageTable(await askHosts(context, amqpCalls.TERN_LIST_QUEUES, input), input, {
       shown: ['queue', 'type', 'ready', 'unacked', 'bytes', 'consumers', 'policy'],
       spare: ['policy', 'bytes', 'type'],
     }),
@@ -47,7 +53,8 @@ const show = verb('queue', 'show', {
   about: 'show the figures, arguments and policies of a queue',
   ...ofQueue,
   options: { queue, ...hostOptions },
-  run: async (context, input) => record(rowOf(await askHosts(context, RequestCode.TERN_GET_QUEUE, input))),
+  api: { changes: false, record: 'QueueDetails' },
+  run: async (context, input) => record(rowOf(await askHosts(context, amqpCalls.TERN_GET_QUEUE, input))),
 })
 
 const consumers = verb('queue', 'consumers', {
@@ -55,8 +62,10 @@ const consumers = verb('queue', 'consumers', {
   empty: 'No consumers were found.',
   ...ofQueue,
   options: { queue, ...pageOptions, ...hostOptions },
+  api: { changes: false, rows: 'QueueConsumer', record: 'ListSize' },
+  mcp: { about: 'The consumers of one AMQP queue.', paging: 'own' },
   run: async (context, input) =>
-    pageTable(await askHosts(context, RequestCode.TERN_LIST_QUEUE_CONSUMERS, input), input, {
+    pageTable(await askHosts(context, amqpCalls.TERN_LIST_QUEUE_CONSUMERS, input), input, {
       shown: ['consumer', 'address', 'user', 'channel', 'prefetch', 'needsAck', 'isActive'],
       spare: ['channel', 'needsAck', 'user'],
     }),
@@ -73,6 +82,8 @@ const browse = verb('queue', 'browse', {
     bodyBytes,
     ...hostOptions,
   },
+  api: { changes: false, rows: 'QueuedMessage', record: 'ListSize' },
+  mcp: { about: 'The ready messages of one AMQP queue. It consumes nothing.', paging: 'own' },
   async run(context, input) {
     const broker = await hostsAddress(context, input)
     const items: JsonTable[] = []
@@ -81,7 +92,7 @@ const browse = verb('queue', 'browse', {
     // a response has few messages if they are large, even if their bodies are cut
     while (items.length < Math.min(input.max, total - input.skip) && bytes < BROWSED_BYTES_MAX) {
       const rest = { ...input, broker, skip: input.skip + items.length, max: input.max - items.length }
-      const page = await askHosts<HostPage<BrowsedMessage>>(context, RequestCode.TERN_BROWSE_QUEUE, rest)
+      const page = await askHosts<HostPage<BrowsedMessage>>(context, amqpCalls.TERN_BROWSE_QUEUE, rest)
       total = page.total
       if (page.items.length === 0) break
       bytes += JSON.stringify(page).length
@@ -109,6 +120,8 @@ const send = verb('queue', 'send', {
   needs,
   positional: ['queue', 'body'],
   options: { queue, ...messageOptions },
+  api: { changes: true, record: 'PublishedMessage' },
+  mcp: { about: 'Sends one message to an AMQP queue.', onlyAdds: true },
   run: (context, input) =>
     publish(context, { ...input, exchange: DEFAULT_EXCHANGE, routingKey: input.queue }),
 })
@@ -126,7 +139,9 @@ const create = verb('queue', 'create', {
     arguments: tableOption('arguments such as x-message-ttl=60000'),
     ...hostOptions,
   },
-  run: (context, input) => createItem(context, RequestCode.TERN_CREATE_QUEUE, input, `Queue ${input.queue}`),
+  api: { changes: true, record: 'CreatedItem' },
+  mcp: { about: 'Creates a durable AMQP queue.', onlyAdds: true },
+  run: (context, input) => createItem(context, amqpCalls.TERN_CREATE_QUEUE, input, `Queue ${input.queue}`),
 })
 
 const move = verb('queue', 'move', {
@@ -142,9 +157,11 @@ const purge = deletion('queue', 'purge', {
   ...ofQueue,
   options: { queue, ...hostOptions },
   ...confirmed((name) => `This deletes the ready messages of ${name}.`),
+  api: { changes: true, record: 'DeletedItem' },
+  mcp: { about: 'Deletes the ready messages of an AMQP queue. This cannot be undone.' },
   async run(context, input) {
     const messages =
-      (await askDeletion(context, RequestCode.TERN_PURGE_QUEUE, input, `Queue ${input.queue}`)) ?? 0
+      (await askDeletion(context, amqpCalls.TERN_PURGE_QUEUE, input, `Queue ${input.queue}`)) ?? 0
     return done(`Deleted ${counted(messages, 'message')} of queue ${input.queue}.`, { messages })
   },
 })
@@ -159,7 +176,9 @@ const remove = deletion('queue', 'delete', {
     ...hostOptions,
   },
   ...confirmed((name) => `This deletes ${name} with its messages and bindings.`),
-  run: (context, input) => deleteItem(context, RequestCode.TERN_DELETE_QUEUE, input, `Queue ${input.queue}`),
+  api: { changes: true, record: 'DeletedItem' },
+  mcp: { about: 'Deletes an AMQP queue with its messages. This cannot be undone.' },
+  run: (context, input) => deleteItem(context, amqpCalls.TERN_DELETE_QUEUE, input, `Queue ${input.queue}`),
 })
 
 export const queueVerbs: readonly Verb[] = [list, show, consumers, browse, send, create, move, purge, remove]
@@ -177,7 +196,7 @@ function confirmed(sentence: (name: string) => string): Confirmation {
     destroys: (input) => input.queue,
     effect,
     async question(context, input) {
-      const found = await unlessRefused(askHosts<QueueFigures>(context, RequestCode.TERN_GET_QUEUE, input))
+      const found = await unlessRefused(askHosts<QueueFigures>(context, amqpCalls.TERN_GET_QUEUE, input))
       if (!found) return effect(input)
       return `${effect(input)} Ready: ${found.ready}. Unacknowledged: ${found.unacked}. Consumers: ${found.consumers}.`
     },

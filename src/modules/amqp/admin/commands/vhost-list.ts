@@ -1,8 +1,8 @@
-import { messageOf } from '../../../../base/errors.ts'
-import type { HostPage } from '../../model/types/host-reports.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
+import { messageOf } from '../../../../base/errors.ts'
+import type { HostPage } from '../../model/types/host-reports.ts'
+import { amqpCalls } from '../calls.ts'
 import { askHosts, hostsEntry } from './host-calls.ts'
 
 /** A broker has figures only for the hosts of its own group. */
@@ -14,7 +14,7 @@ export async function listHosts(
   input: BrokerChoice & Fields,
 ): Promise<HostPage<HostRow>> {
   const ask = (fields: BrokerChoice & Fields): Promise<HostPage<HostRow>> =>
-    askHosts(context, RequestCode.TERN_LIST_VHOSTS, { ...input, ...fields })
+    askHosts(context, amqpCalls.TERN_LIST_VHOSTS, { ...input, ...fields })
   if (input.broker !== undefined) return ask({})
   const { items, total } = await ask({ broker: await hostsEntry(context, input), ofAllGroups: true })
   const bare = items.filter(({ queues }) => queues === undefined)

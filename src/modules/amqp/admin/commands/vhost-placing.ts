@@ -1,7 +1,7 @@
 import type { BrokerChoice } from '../../../../admin/cluster/cluster.ts'
-import { masterOf, ownerOf, placeOf } from './host-place.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
 import { hostsEntry } from './host-calls.ts'
+import { masterOf, ownerOf, placeOf } from './host-place.ts'
 
 interface Placing {
   /** The broker to ask. */

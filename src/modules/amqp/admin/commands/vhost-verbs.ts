@@ -1,12 +1,12 @@
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { deletion } from '../../../../admin/deletion.ts'
+import { optionalOneOf, required, text } from '../../../../admin/option.ts'
+import { type Verb, verb } from '../../../../admin/verb.ts'
+import { amqpCalls } from '../calls.ts'
 import { brokerOptions, needs } from './host-calls.ts'
 import { createItem, deleteItem } from './host-changes.ts'
 import { listOptions, pageTable } from './host-rows.ts'
 import { listHosts } from './vhost-list.ts'
 import { placing } from './vhost-placing.ts'
-import { optionalOneOf, required, text } from '../../../../admin/option.ts'
-import { type Verb, verb } from '../../../../admin/verb.ts'
 
 const vhost = required('vhost', 'name of the virtual host')
 
@@ -18,6 +18,11 @@ const list = verb('vhost', 'list', {
     ...listOptions,
     ...brokerOptions,
     broker: text('broker', 'only the hosts of this broker, by name or host:port'),
+  },
+  api: { changes: false, rows: 'VirtualHost', record: 'ListSize' },
+  mcp: {
+    about: 'The virtual hosts, which contain the queues and exchanges of AMQP (RabbitMQ) clients.',
+    paging: 'own',
   },
   run: async (context, input) =>
     pageTable(await listHosts(context, input), input, {
@@ -52,13 +57,15 @@ const create = verb('vhost', 'create', {
       'its broker group (default: the first one that serves AMQP). A host without queues and sessions moves there',
     ),
   },
+  api: { changes: true, record: 'CreatedItem' },
+  mcp: { about: 'Creates a virtual host, or changes its settings.' },
   async run(context, input) {
     const place = await placing(context, input, true)
     const title = `Virtual host ${input.vhost}${place.group ? ` on ${place.group}` : ''}`
     const existing = place.group
       ? `Virtual host ${input.vhost} is now on ${place.group}, with these settings.`
       : undefined
-    return createItem(context, RequestCode.TERN_CREATE_VHOST, { ...input, ...place }, title, existing)
+    return createItem(context, amqpCalls.TERN_CREATE_VHOST, { ...input, ...place }, title, existing)
   },
 })
 
@@ -70,10 +77,12 @@ const remove = deletion('vhost', 'delete', {
   destroys: (input) => input.vhost,
   effect: (input) =>
     `This deletes virtual host ${input.vhost} with its queues, messages, exchanges, policies and permissions, and closes its connections.`,
+  api: { changes: true, record: 'DeletedItem' },
+  mcp: { about: 'Deletes a virtual host with all its queues. This cannot be undone.' },
   run: async (context, input) =>
     deleteItem(
       context,
-      RequestCode.TERN_DELETE_VHOST,
+      amqpCalls.TERN_DELETE_VHOST,
       { ...input, ...(await placing(context, input, false)) },
       `Virtual host ${input.vhost}`,
     ),

@@ -1,8 +1,8 @@
+import { counted } from '../../../../admin/output/rows.ts'
+import { done, JsonOnly, type Output } from '../../../../admin/verb.ts'
 import { groupedBy } from '../../../../base/lists.ts'
 import { firstFew } from '../../../../base/written/first-few.ts'
 import { type DefinitionsReport, problemCountOf } from '../../model/types/definitions-report.ts'
-import { counted } from '../../../../admin/output/rows.ts'
-import { done, JsonOnly, type Output } from '../../../../admin/verb.ts'
 import { type ManagementApi, pathOf } from './management-api.ts'
 
 export function importDefinitions(

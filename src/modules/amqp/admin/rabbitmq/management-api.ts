@@ -1,16 +1,10 @@
+import type { Login, RabbitmqLinks, Side } from '../../../../admin/rabbitmq-links.ts'
+import { DEFAULT_API_URL } from '../../../../admin/rabbitmq-links.ts'
+import type { VerbContext } from '../../../../admin/verb.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
-import { type Option, text } from '../../../../admin/option.ts'
-import type { Login, RabbitmqLinks, Side } from '../../../../admin/rabbitmq-links.ts'
-import type { VerbContext } from '../../../../admin/verb.ts'
 
-const DEFAULT_URL = 'http://localhost:15672'
 const GUEST: Login = { user: 'guest', password: 'guest' }
-
-export const apiOptions: Record<'api' | 'vhost', Option<string | undefined>> = {
-  api: text('url', `TernMQ's amqpManagementPort. Default: ${DEFAULT_URL}`),
-  vhost: text('name', 'only the content of this virtual host, without users. It must exist'),
-}
 
 /** RabbitMQ's management API, at RabbitMQ or at TernMQ. */
 export class ManagementApi {
@@ -25,10 +19,10 @@ export class ManagementApi {
   static async open(
     { rabbitmq }: VerbContext,
     side: Side,
-    url: string = DEFAULT_URL,
+    url: string = DEFAULT_API_URL,
   ): Promise<ManagementApi> {
     if (!rabbitmq) throw new MqError('noPermission', 'Only the command line can do this.')
-    return new ManagementApi(await rabbitmq(), side, urlOf(url, DEFAULT_URL))
+    return new ManagementApi(await rabbitmq(), side, urlOf(url, DEFAULT_API_URL))
   }
 
   private constructor(links: RabbitmqLinks, side: Side, url: URL) {

@@ -1,37 +1,18 @@
-import { MqError } from '../../../../base/errors.ts'
-import { flag, type InputOf, text } from '../../../../admin/option.ts'
+import type { UrlImport } from '../../../../admin/rabbitmq-links.ts'
 import { done, JsonOnly, type Output, type VerbContext } from '../../../../admin/verb.ts'
+import { MqError } from '../../../../base/errors.ts'
 import { type ComparedQueue, differencesOf, keyOf, queuesAt } from './compare-queues.ts'
 import { countsText, importDefinitions, reportOutput } from './definitions.ts'
 import { LIFTING_POLICY } from './delivery-limit.ts'
-import { apiOptions, ManagementApi, pathOf, urlOf } from './management-api.ts'
+import { ManagementApi, pathOf, urlOf } from './management-api.ts'
 import { SHELTER_PREFIX, takeMessages } from './take-messages.ts'
-
-export const rabbitmqOptions = {
-  ...apiOptions,
-  take: flag("also move the messages of RabbitMQ's queues. This removes them there"),
-  ignoreDeliveryLimit: flag(
-    'with --take: also read quorum queues that can drop messages if this command is killed',
-  ),
-  ignoreDifferences: flag('only warn of queues whose limits in TernMQ can drop messages that RabbitMQ keeps'),
-  sourceAmqp: text(
-    'url',
-    "RabbitMQ's AMQP port for --take. Default: the port that it reports, at the host of the source",
-  ),
-}
-
-type Input = InputOf<typeof rabbitmqOptions> & {
-  readonly source: string
-  readonly dryRun: boolean
-  readonly skipUsers: boolean
-}
 
 const STATISTICS = { pauseMs: 2000, triesMax: 5 } as const
 
 const USER_SECTIONS = ['users', 'permissions', 'topic_permissions']
 
 /** Copies the definitions of a running RabbitMQ, and with `take` moves its messages. */
-export async function importRabbitmq(context: VerbContext, input: Input): Promise<Output> {
+export async function importRabbitmq(context: VerbContext, input: UrlImport): Promise<Output> {
   const { ignoreDeliveryLimit, vhost } = input
   const source = await ManagementApi.open(context, 'source', input.source)
   const target = await ManagementApi.open(context, 'target', input.api)

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto'
+import type { VerbContext } from '../../../../admin/verb.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { groupedBy } from '../../../../base/lists.ts'
+import { QueueMover } from '../../amqp091/migration/queue-mover.ts'
 import { type DefinitionsReport, itemTitle } from '../../model/types/definitions-report.ts'
-import type { SourceHost } from '../../../../admin/rabbitmq-links.ts'
-import type { VerbContext } from '../../../../admin/verb.ts'
 import { deliveryLimitRefusal, type LimitedQueue } from './delivery-limit.ts'
 import { loginIn, type ManagementApi, pathOf } from './management-api.ts'
 
@@ -57,7 +57,13 @@ export async function takeMessages(job: Job): Promise<void> {
     })
   report.taken.messages = 0
   for (const [vhost, ofHost] of groupedBy(queues, (queue) => queue.vhost)) {
-    const host = source.links.sourceHost(amqp, loginIn(amqp) ?? source.login, vhost)
+    const host = new QueueMover({
+      ...(loginIn(amqp) ?? source.login),
+      vhost,
+      clock: context.clock,
+      signal: context.signal,
+      connect: () => source.links.connect(amqp),
+    })
     for (const queue of ofHost) {
       if (context.signal.aborted) break
       const title = itemTitle('queue', queue.name, vhost)
@@ -86,7 +92,7 @@ function shelterOf({ name, type }: Listed): string | undefined {
 /** @returns why messages stay at the source */
 async function moveQueue(
   { context, ignoreDeliveryLimit, report: { taken }, target, version }: Job,
-  host: SourceHost,
+  host: QueueMover,
   queue: Listed,
 ): Promise<string | undefined> {
   const { messages = 0, name, type, vhost } = queue

@@ -1,5 +1,5 @@
-import type { Binding } from '../../model/types/definitions.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
+import type { Binding } from '../../model/types/definitions.ts'
 import { exchangeOf, shortOf, tableOf, wordOf } from './host-fields.ts'
 import { hostPage } from './host-page.ts'
 import type { HostOperations } from './visit.ts'

@@ -1,6 +1,6 @@
 import type { ExchangeDefinition } from '../../model/types/definitions.ts'
-import type { VirtualHost } from '../../model/virtual-host.ts'
 import { DEFAULT_EXCHANGE } from '../../model/types/host-reports.ts'
+import type { VirtualHost } from '../../model/virtual-host.ts'
 import { exchangeOf, nameOf, tableOf } from './host-fields.ts'
 import { hostPage } from './host-page.ts'
 import type { HostOperations } from './visit.ts'

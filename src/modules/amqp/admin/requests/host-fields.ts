@@ -1,10 +1,10 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { SMALL_BODY_BYTES } from '../../../../base/long-requests.ts'
-import { QUEUE_TYPES, type QueueType } from '../../model/types/definitions.ts'
-import type { Table, Value } from '../../model/types/table.ts'
-import { checkedTable } from '../../model/rules/value-checks.ts'
-import { DEFAULT_EXCHANGE } from '../../model/types/host-reports.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
+import { checkedTable } from '../../model/rules/value-checks.ts'
+import { QUEUE_TYPES, type QueueType } from '../../model/types/definitions.ts'
+import { DEFAULT_EXCHANGE } from '../../model/types/host-reports.ts'
+import type { Table, Value } from '../../model/types/table.ts'
 
 /** What AMQP can encode as a name or a key. */
 const SHORT_BYTES_MAX = 255

@@ -1,8 +1,8 @@
-import type { Broker } from '../../../../broker/broker.ts'
-import { pageOf } from '../../model/listing.ts'
 import { ReportSlices } from '../../../../broker/admin/reports/report-page.ts'
-import { type HostPage, PAGE_BYTES_MAX, PAGE_ITEMS_MAX } from '../../model/types/host-reports.ts'
+import type { Broker } from '../../../../broker/broker.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
+import { pageOf } from '../../model/listing.ts'
+import { type HostPage, PAGE_BYTES_MAX, PAGE_ITEMS_MAX } from '../../model/types/host-reports.ts'
 import { countOf } from './host-fields.ts'
 
 interface Listing<Item> {

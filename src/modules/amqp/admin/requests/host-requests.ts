@@ -1,46 +1,16 @@
-import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
-import { anyUser, onCluster } from '../../../../auth/requests/rights.ts'
+import { jsonHandlers } from '../../../contract/admin-handlers.ts'
+import type { AdminRequests } from '../../../contract/management.ts'
 import { queueCensus } from '../../model/queue-census.ts'
 import type { QueueReport } from '../../model/types/host-reports.ts'
-import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
+import { amqpCalls } from '../calls.ts'
 import { bindingOperations } from './binding-operations.ts'
 import { exchangeOperations } from './exchange-operations.ts'
 import { messageOperations } from './message-operations.ts'
 import { queueOperations } from './queue-operations.ts'
-import { reportHandlers } from './report-handlers.ts'
 import { vhostOperations } from './vhost-operations.ts'
-import { type HostOperation, Visit, type VisitParts } from './visit.ts'
+import { type HostOperation, Visit } from './visit.ts'
 
-// the handlers check the permissions of the virtual host
-const QUERY = asQuery(anyUser, { audit: 'lookups' })
-const CHANGE = asChange(anyUser)
-
-export const hostRequests = {
-  TERN_LIST_VHOSTS: QUERY,
-  TERN_LOCATE_VHOST: QUERY,
-  TERN_CREATE_VHOST: CHANGE,
-  TERN_DELETE_VHOST: CHANGE,
-  TERN_LIST_QUEUES: QUERY,
-  TERN_GET_QUEUE: QUERY,
-  TERN_GET_QUEUE_TREND: asQuery(anyUser, { audit: 'lookups', atMember: 'own' }),
-  TERN_LIST_QUEUE_CONSUMERS: QUERY,
-  TERN_CREATE_QUEUE: CHANGE,
-  TERN_DELETE_QUEUE: CHANGE,
-  TERN_PURGE_QUEUE: CHANGE,
-  TERN_MOVE_QUEUE: CHANGE,
-  TERN_BROWSE_QUEUE: asQuery(anyUser, { audit: 'reads', atSlave: 'change' }),
-  TERN_PUBLISH: asChange(anyUser, { hasLargeBody: true }),
-  TERN_LIST_EXCHANGES: QUERY,
-  TERN_GET_EXCHANGE: QUERY,
-  TERN_CREATE_EXCHANGE: CHANGE,
-  TERN_DELETE_EXCHANGE: CHANGE,
-  TERN_LIST_BINDINGS: QUERY,
-  TERN_CREATE_BINDING: CHANGE,
-  TERN_DELETE_BINDING: CHANGE,
-  TERN_REPORT_QUEUES: asQuery(onCluster('Get')),
-} satisfies Declarations
-
-type Name = keyof typeof hostRequests
+type Name = keyof typeof amqpCalls
 
 const operations: Readonly<Record<Name, HostOperation>> = {
   ...vhostOperations,
@@ -55,9 +25,11 @@ const operations: Readonly<Record<Name, HostOperation>> = {
   },
 }
 
-/** The requests of the tools about virtual hosts (docs/protocol/requests.md#virtual-hosts). */
-export function hostHandlers(parts: VisitParts): HandlerFamily {
-  return reportHandlers(parts.broker, hostRequests, (name, request) =>
-    operations[name](request, new Visit(parts, request)),
-  )
+export const amqpRequests: AdminRequests = {
+  calls: Object.values(amqpCalls),
+  handlers: (parts) =>
+    jsonHandlers(parts.broker, amqpCalls, (name, request) =>
+      operations[name](request, new Visit(parts, request)),
+    ),
+  visibleQueues: (parts, request) => new Visit(parts, request),
 }

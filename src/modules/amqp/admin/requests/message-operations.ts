@@ -1,14 +1,14 @@
-import { publishOne } from '../../model/access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
-import type { MessageProperties } from '../../model/types/message-format.ts'
-import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../model/types/outcome.ts'
+import type { Request } from '../../../../protocol/frame/request.ts'
+import { publishOne } from '../../model/access/host-publish.ts'
 import {
   type BrowsedMessage,
   DEFAULT_EXCHANGE,
   type HostPage,
   PAGE_BYTES_MAX,
 } from '../../model/types/host-reports.ts'
-import type { Request } from '../../../../protocol/frame/request.ts'
+import type { MessageProperties } from '../../model/types/message-format.ts'
+import { DEMAND_SHIFT, REFUSED, ROUTED } from '../../model/types/outcome.ts'
 import { countOf, exchangeOf, nameOf, shortOf, tableOf } from './host-fields.ts'
 import { rangeOf } from './host-page.ts'
 import { contentOf, shownBytesOf } from './message-content.ts'
@@ -42,7 +42,7 @@ export const messageOperations: HostOperations<'TERN_BROWSE_QUEUE' | 'TERN_PUBLI
     for (const { isRedelivered, message: stored } of found) {
       // a compressed body is larger than the engine has counted
       if (bytes > PAGE_BYTES_MAX) break
-      const message = visit.broker.hosts.formats.plain(stored)
+      const message = visit.amqp.hosts.formats.plain(stored)
       bytes += message.bodyBytes
       items.push({
         exchange: message.exchange || DEFAULT_EXCHANGE,

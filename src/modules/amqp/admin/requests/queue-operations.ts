@@ -1,13 +1,13 @@
+import { MqError } from '../../../../base/errors.ts'
 import { endpointText } from '../../../../base/written/address.ts'
-import { consumersOf } from '../../model/listing.ts'
-import { OPERATOR } from '../../model/types/clients.ts'
-import type { VirtualHost } from '../../model/virtual-host.ts'
-import type { Queue } from '../../../../broker/queues/model/queue.ts'
-import { amountsOf } from '../../model/queue-census.ts'
 import { rateOf } from '../../../../broker/admin/reports/report-page.ts'
-import { trendsOf } from '../../../../broker/admin/reports/trends.ts'
+import { trendRangeOf, trendsOf } from '../../../../broker/admin/reports/trends.ts'
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import { consumersOf } from '../../model/listing.ts'
+import { amountsOf } from '../../model/queue-census.ts'
+import { OPERATOR } from '../../model/types/clients.ts'
 import { QUEUE_ORDERS } from '../../model/types/host-reports.ts'
-import { rangeOf } from '../../../rocketmq/remoting/admin/trend-requests.ts'
+import type { VirtualHost } from '../../model/virtual-host.ts'
 import { countOf, nameOf, queueTypeOf, tableOf, wordOf } from './host-fields.ts'
 import { hostPage } from './host-page.ts'
 import type { HostOperations } from './visit.ts'
@@ -35,7 +35,7 @@ export const queueOperations: HostOperations<Name> = {
     const [{ host, permit }, name] = [visit.enter(), nameOf(request, 'queue')]
     permit.toInspect('queue', name)
     const queue = host.queues.get(name, OPERATOR)
-    const { deliver, publish } = visit.broker.hosts.rates.of(queue)
+    const { deliver, publish } = visit.amqp.hosts.rates.of(queue)
     const rates = { inPerSecond: rateOf(publish), outPerSecond: rateOf(deliver) }
     return { ...rowOf(host, queue), settings: host.queues.settingsOf(queue), ...rates }
   },
@@ -44,7 +44,7 @@ export const queueOperations: HostOperations<Name> = {
     const [vhost, name] = [request.text('vhost'), request.optionalText('queue') ?? '']
     // a follower has not loaded the queues, so it cannot enter
     if (!visit.sees(vhost, name)) visit.enter().permit.toInspect('queue', name)
-    return trendsOf(visit.broker).read({ kind: 'queue', vhost, name }, rangeOf(request))
+    return trendsOf(visit.broker).read({ kind: 'queue', vhost, name }, trendRangeOf(request))
   },
 
   TERN_LIST_QUEUE_CONSUMERS(request, visit) {
@@ -96,7 +96,9 @@ export const queueOperations: HostOperations<Name> = {
     permit.require('read', 'queue', name)
     visit.checkTopic(topic, 'Pub')
     const countMax = countOf(request, 'max')
-    return visit.broker.bridge.mover.move(host.queues.get(name, visit.queueUser), topic, countMax)
+    const { extension } = visit.amqp.hosts
+    if (!extension) throw new MqError('notSupported', 'this broker cannot move messages to topics')
+    return extension.mover.move(host.queues.get(name, visit.queueUser), topic, countMax)
   },
 
   TERN_PURGE_QUEUE(request, visit) {

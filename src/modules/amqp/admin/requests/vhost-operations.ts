@@ -1,4 +1,5 @@
 import type { Broker } from '../../../../broker/broker.ts'
+import { amqpModel } from '../../model/amqp-model.ts'
 import type { HostPlace } from '../../model/types/host-reports.ts'
 import { nameOf, queueTypeOf, shortOf } from './host-fields.ts'
 import { hostPage } from './host-page.ts'
@@ -32,13 +33,13 @@ export const vhostOperations: HostOperations<
       ...(defaultQueueType && { defaultQueueType }),
     }
     const [name, group] = [nameOf(request, 'vhost'), request.optionalText('group')]
-    return { isNew: await visit.broker.hostDirectory.put(name, () => settings, group) }
+    return { isNew: await visit.amqp.hostDirectory.put(name, () => settings, group) }
   },
 
   async TERN_DELETE_VHOST(request, visit) {
     requireAdministrator(visit)
     visit.requirePort()
-    const [{ catalogue, hostDirectory }, name] = [visit.broker, nameOf(request, 'vhost')]
+    const [{ catalogue }, { hostDirectory }, name] = [visit.broker, visit.amqp, nameOf(request, 'vhost')]
     const group = hostDirectory.elsewhere(name) ?? catalogue.group
     // after a dispute, the same command must not delete the host of another group
     const isMeant = group === (request.optionalText('group') ?? group)
@@ -46,16 +47,17 @@ export const vhostOperations: HostOperations<
   },
 }
 
-function* placed(
-  { catalogue, hostDirectory, hosts }: Broker,
-  ofAllGroups: boolean,
-): Iterable<[name: string, group: string]> {
+function* placed(broker: Broker, ofAllGroups: boolean): Iterable<[name: string, group: string]> {
+  const { catalogue } = broker
+  const { hostDirectory, hosts } = broker.feature(amqpModel)
   for (const { name } of hosts.all()) yield [name, catalogue.group]
   if (ofAllGroups)
     for (const [group, names] of hostDirectory.others()) for (const name of names) yield [name, group]
 }
 
-function rowOf({ catalogue, hostDirectory, hosts }: Broker, name: string, group: string): object {
+function rowOf(broker: Broker, name: string, group: string): object {
+  const { catalogue } = broker
+  const { hostDirectory, hosts } = broker.feature(amqpModel)
   const host = group === catalogue.group ? hosts.find(name) : undefined
   const settings = hostDirectory.settingsOf(name)
   return {

@@ -1,41 +1,35 @@
-import type { AccessControl } from '../../../../access/access-control.ts'
 import { HostLogin } from '../../../../access/host-login.ts'
-import { HostPermit } from '../../model/access/host-permit.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { type Actor, OPERATOR } from '../../model/types/clients.ts'
-import type { VirtualHost } from '../../model/virtual-host.ts'
 import { DEFAULT_HOST } from '../../../../protocol/catalogue/hosts.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
-import type { Management } from '../../../contract/management.ts'
-import type { Senders } from '../../../rocketmq/remoting/guard/senders.ts'
+import type { AdminParts, VisibleQueues } from '../../../contract/management.ts'
+import { HostPermit } from '../../model/access/host-permit.ts'
+import { type AmqpModel, amqpModel } from '../../model/amqp-model.ts'
+import { type Actor, OPERATOR } from '../../model/types/clients.ts'
+import type { VirtualHost } from '../../model/virtual-host.ts'
 
 /** Returns the body of the response. */
 export type HostOperation = (request: Request, visit: Visit) => object | Promise<object>
 
 export type HostOperations<Name extends string> = Readonly<Record<Name, HostOperation>>
 
-export interface VisitParts {
-  readonly broker: Broker
-  readonly access: AccessControl
-  readonly management: Management
-  readonly senders: Senders
-}
-
 /** The sender of one request, with the rights that it would have over AMQP. */
-export class Visit implements Actor {
+export class Visit implements Actor, VisibleQueues {
   readonly broker: Broker
-  readonly #parts: VisitParts
+  readonly amqp: AmqpModel
+  readonly #parts: AdminParts
   readonly #request: Request
   /** Undefined for a sender who would bypass the users of the virtual hosts. */
   readonly #login: HostLogin | undefined
 
-  constructor(parts: VisitParts, request: Request) {
+  constructor(parts: AdminParts, request: Request) {
     const { access, broker, management, senders } = parts
     const { config, hostAccounts: accounts } = management
     this.broker = broker
+    this.amqp = broker.feature(amqpModel)
     this.#parts = parts
     this.#request = request
     if (!accounts.isEnforced || config.mayChange(request.peer))
@@ -69,7 +63,7 @@ export class Visit implements Actor {
     if (!login.mayEnter(name))
       throw login.caller.deny(`access to vhost '${name}' refused for user '${login.name}'`)
     requireHere(this.broker, name)
-    const host = this.broker.hosts.get(name)
+    const host = this.amqp.hosts.get(name)
     return { host, permit: new HostPermit(login, host) }
   }
 
@@ -77,17 +71,17 @@ export class Visit implements Actor {
   elsewhere(vhost: string): string | undefined {
     const isSeen =
       vhost === DEFAULT_HOST || this.#login?.mayEnter(vhost) || this.#login?.hasTag('administrator')
-    return isSeen ? this.broker.hostDirectory.elsewhere(vhost) : undefined
+    return isSeen ? this.amqp.hostDirectory.elsewhere(vhost) : undefined
   }
 
   sees(vhost: string, name: string): boolean {
-    const host = this.broker.hosts.find(vhost)
+    const host = this.amqp.hosts.find(vhost)
     return host !== undefined && this.#login !== undefined && new HostPermit(this.#login, host).sees(name)
   }
 
   /** Like `sees`, for a name that may be gone with its virtual host. */
   seesPast(vhost: string, name: string): boolean {
-    return this.broker.hosts.find(vhost)
+    return this.amqp.hosts.find(vhost)
       ? this.sees(vhost, name)
       : this.#login?.hasTag('administrator') === true
   }
@@ -101,17 +95,8 @@ export class Visit implements Actor {
   }
 }
 
-/** The largest holders of disk space, with the names that the lists of queues and transactions would show to the sender. */
-export function holdersSeenBy(parts: VisitParts, request: Request): string {
-  return parts.broker.holders.textFor(({ name, owner }) =>
-    owner && 'vhost' in owner
-      ? new Visit(parts, request).sees(owner.vhost, name)
-      : (owner?.topics.some(parts.senders.readable(request)) ?? true),
-  )
-}
-
 /** Called before something is added. No client could use it, and the store would get a newer format. */
-export function requirePort({ broker, management }: VisitParts, protocol: string, usualPort: number): void {
+export function requirePort({ broker, management }: AdminParts, protocol: string, usualPort: number): void {
   if (broker.catalogue.isJoined || management.protocols().some((each) => hasDataOf(each, protocol))) return
   throw new MqError(
     'invalidParameter',
@@ -119,8 +104,8 @@ export function requirePort({ broker, management }: VisitParts, protocol: string
   )
 }
 
-export function requireHere({ hostDirectory }: Broker, vhost: string = DEFAULT_HOST): void {
-  const group = hostDirectory.elsewhere(vhost)
+export function requireHere(broker: Broker, vhost: string = DEFAULT_HOST): void {
+  const group = broker.feature(amqpModel).hostDirectory.elsewhere(vhost)
   if (group !== undefined)
     throw new MqError('invalidParameter', `vhost ${vhost} is on broker group ${group}: use --broker ${group}`)
 }

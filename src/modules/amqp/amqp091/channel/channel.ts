@@ -1,12 +1,12 @@
-import { HostDeclarations } from '../../model/access/host-declarations.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { ChannelFacts } from '../../model/types/clients.ts'
-import { HostError, unmet } from '../../model/types/host-error.ts'
-import { ROUTED } from '../../model/types/outcome.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { SyncNeed } from '../../../../broker/queues/model/sync-need.ts'
 import { CLIENT_ONLY } from '../../../contract/send-window.ts'
+import { HostDeclarations } from '../../model/access/host-declarations.ts'
+import type { ChannelFacts } from '../../model/types/clients.ts'
+import { HostError, unmet } from '../../model/types/host-error.ts'
+import { ROUTED } from '../../model/types/outcome.ts'
 import { REPLY_CODES } from '../codec/amqp-error.ts'
 import { changedHead } from '../format/head-scan.ts'
 import { ChannelOutput } from './channel-output.ts'
@@ -77,10 +77,10 @@ export class Channel extends ChannelOutput {
   /** Called when the queues have a message. */
   published({ isMandatory, message }: Publication, outcome: number): void {
     const { host, parts } = this.session
-    const isReply = parts.broker.hosts.replies.route(host.name, message)
+    const isReply = parts.amqp.hosts.replies.route(host.name, message)
     if (isMandatory && !isReply && !(outcome & ROUTED)) {
       const { exchange, key: routingKey } = message
-      parts.broker.hosts.traffic.sentBack(message)
+      parts.amqp.hosts.traffic.sentBack(message)
       this.send('basic.return', {
         replyCode: REPLY_CODES.NO_ROUTE,
         replyText: 'NO_ROUTE',

@@ -1,5 +1,5 @@
-import { REFUSED, syncNeedOf } from '../../model/types/outcome.ts'
 import type { SyncNeed } from '../../../../broker/queues/model/sync-need.ts'
+import { REFUSED, syncNeedOf } from '../../model/types/outcome.ts'
 import type { ChannelOutput } from './channel-output.ts'
 
 /** The messages of one turn. */
@@ -34,7 +34,7 @@ export class Confirms {
   /** @param outcome of the next message of the channel */
   add(outcome: number): void {
     const tag = ++this.#lastTag
-    this.#output.session.parts.broker.hosts.traffic.confirmsAsked++
+    this.#output.session.parts.amqp.hosts.traffic.confirmsAsked++
     if (outcome & REFUSED) this.#output.frames().confirm(false, tag, false)
     else {
       const batch = this.#open ?? this.#begin()
@@ -67,7 +67,7 @@ export class Confirms {
     const batches = this.#batches
     for (let batch = batches[0]; batch?.isStored !== undefined && this.#output.isOpen; batch = batches[0]) {
       batches.shift()
-      if (batch.isStored) this.#output.session.parts.broker.hosts.traffic.confirmed += batch.count
+      if (batch.isStored) this.#output.session.parts.amqp.hosts.traffic.confirmed += batch.count
       this.#output.frames().confirm(batch.isStored, batch.lastTag, batch.count > 1)
     }
   }

@@ -1,8 +1,8 @@
-import type { ConsumerFacts, ConsumerOptions } from '../../model/types/clients.ts'
-import { tableOf, textOf } from '../../model/types/table.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery, Receiver, Subscription } from '../../../../broker/queues/model/receiver.ts'
+import type { ConsumerFacts, ConsumerOptions } from '../../model/types/clients.ts'
+import { tableOf, textOf } from '../../model/types/table.ts'
 import type { ChannelOutput } from './channel-output.ts'
 import type { Holder } from './unacked.ts'
 

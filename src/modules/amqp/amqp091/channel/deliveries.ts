@@ -1,11 +1,11 @@
 import { outOfMemory } from '../../../../base/heap-budget.ts'
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
-import type { ConsumerOptions } from '../../model/types/clients.ts'
-import { unmet } from '../../model/types/host-error.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
 import { PEER_LIMITS } from '../../../../transport/peer-link.ts'
+import type { ConsumerOptions } from '../../model/types/clients.ts'
+import { unmet } from '../../model/types/host-error.ts'
 import { changedHead, FORMAT_ID } from '../format/head-scan.ts'
 import type { ChannelOutput } from './channel-output.ts'
 import { CONSUMER_BYTES, Consumer, type ConsumerOwner } from './consumer.ts'
@@ -74,7 +74,7 @@ export class Deliveries implements ConsumerOwner {
       this.output.frames().deliver(tag, ++this.#lastTag, false, message)
       this.output.frames().content(this.#plain(message))
     }
-    this.replies = { tag, address: parts.broker.hosts.replies.add({ host: host.name, deliver }) }
+    this.replies = { tag, address: parts.amqp.hosts.replies.add({ host: host.name, deliver }) }
   }
 
   /** Its unacknowledged messages stay with the channel. */
@@ -86,7 +86,7 @@ export class Deliveries implements ConsumerOwner {
       peer.chargeOf('consumers').count(-consumer.memoryBytes)
       consumer.subscription.cancel()
     } else if (this.replies?.tag === tag) {
-      parts.broker.hosts.replies.remove(this.replies.address)
+      parts.amqp.hosts.replies.remove(this.replies.address)
       this.replies = undefined
     }
   }
@@ -130,13 +130,13 @@ export class Deliveries implements ConsumerOwner {
           routingKey: message.key,
           messageCount: queues.statusOf(queue).ready,
         })
-        if (output.isOpen) output.session.parts.broker.hosts.traffic[needsAck ? 'got' : 'gotWithoutAck']++
+        if (output.isOpen) output.session.parts.amqp.hosts.traffic[needsAck ? 'got' : 'gotWithoutAck']++
         if (output.isOpen) this.#sendContent(message, delivery, holder)
         else delivery.release(false)
         done()
       },
       empty: () => {
-        output.session.parts.broker.hosts.traffic.gotNothing++
+        output.session.parts.amqp.hosts.traffic.gotNothing++
         output.send('basic.get-empty')
         done()
       },
@@ -145,7 +145,7 @@ export class Deliveries implements ConsumerOwner {
 
   deliver(consumerTag: string, message: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {
     if (holder) this.#heldCount++
-    else this.output.session.parts.broker.hosts.traffic.pushedWithoutAck++
+    else this.output.session.parts.amqp.hosts.traffic.pushedWithoutAck++
     this.output.frames().deliver(consumerTag, ++this.#lastTag, delivery.isRedelivered, message)
     this.#sendContent(message, delivery, holder)
   }
@@ -214,7 +214,7 @@ export class Deliveries implements ConsumerOwner {
   #plain(message: QueueMessage): QueueMessage {
     if (message.format === FORMAT_ID) return message
     const { parts, terms } = this.output.session
-    return parts.broker.hosts.formats.plain(message, terms.frameBytesMax)
+    return parts.amqp.hosts.formats.plain(message, terms.frameBytesMax)
   }
 
   #sendContent(stored: QueueMessage, delivery: Delivery, holder: Holder | undefined): void {

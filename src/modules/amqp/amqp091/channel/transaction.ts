@@ -1,9 +1,9 @@
 import type { Charge } from '../../../../base/heap-budget.ts'
-import { TRANSACTION_BYTES_MAX } from '../../model/host-publisher.ts'
-import { unmet } from '../../model/types/host-error.ts'
-import type { RouteFinder } from '../../model/route-finder.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
+import { TRANSACTION_BYTES_MAX } from '../../model/host-publisher.ts'
+import type { RouteFinder } from '../../model/route-finder.ts'
+import { unmet } from '../../model/types/host-error.ts'
 
 /** An estimate of the objects of a message or a method that waits. */
 export const KEPT_ITEM_BYTES = 256

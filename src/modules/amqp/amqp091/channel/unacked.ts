@@ -1,7 +1,7 @@
 import { forEachInSteps, ITEMS_PER_STEP, type Steps } from '../../../../base/steps.ts'
-import { unmet } from '../../model/types/host-error.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { type Delivery, FEW_DELIVERIES } from '../../../../broker/queues/model/receiver.ts'
+import { unmet } from '../../model/types/host-error.ts'
 
 /**
  * `channelClosed`: the messages keep their places.

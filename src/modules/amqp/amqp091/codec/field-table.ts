@@ -3,13 +3,7 @@
 //     table   size:long  (name:shortstr value)*
 //     array   size:long  value*
 //     value   type:octet  content
-import {
-  isList,
-  NO_FIELDS,
-  type Table,
-  Timestamp,
-  type Value,
-} from '../../model/types/table.ts'
+import { isList, NO_FIELDS, type Table, Timestamp, type Value } from '../../model/types/table.ts'
 import { undecodable, type WireReader } from './wire-reader.ts'
 import type { WireWriter } from './wire-writer.ts'
 

@@ -1,8 +1,9 @@
 // The payload of a method frame. Consecutive bits share an octet, from its lowest bit on.
 //
 //     classId:short  methodId:short  field*
-import { NO_FIELDS, type Table } from '../../model/types/table.ts'
+
 import { int32At } from '../../../../protocol/bytes/big-endian.ts'
+import { NO_FIELDS, type Table } from '../../model/types/table.ts'
 import { AmqpError } from './amqp-error.ts'
 import { readTable, writeTable } from './field-table.ts'
 import { FRAME_END, METHOD_FRAME } from './frames.ts'

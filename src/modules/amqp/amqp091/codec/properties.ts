@@ -1,8 +1,9 @@
 // The head of a message: the end of its header frame, which the broker stores as it came.
 //
 //     flags:short  property*        the highest bit says whether the first property is present, and so on
-import type { MessageProperties } from '../../model/types/message-format.ts'
+
 import { putInt16 } from '../../../../protocol/bytes/big-endian.ts'
+import type { MessageProperties } from '../../model/types/message-format.ts'
 import { readTable, type TableChanges, writeTable } from './field-table.ts'
 import { WireReader } from './wire-reader.ts'
 import { WireWriter } from './wire-writer.ts'

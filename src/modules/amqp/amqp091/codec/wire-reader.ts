@@ -1,34 +1,12 @@
-import { byteAt, int32At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
+import { byteAt, int32At } from '../../../../protocol/bytes/big-endian.ts'
+import { ByteReader } from '../../../../protocol/bytes/byte-reader.ts'
 import type { RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
 import { AmqpError } from './amqp-error.ts'
 
-const NO_BYTES: Buffer = Buffer.alloc(0)
-
 /** Reads the types of AMQP 0-9-1 §4.2.5 from a range of a buffer. Each method throws AmqpError at its end. */
-export class WireReader {
-  buffer: Buffer
-  at: number
-  end: number
-
-  constructor(buffer = NO_BYTES, at = 0, end = buffer.length) {
-    this.buffer = buffer
-    this.at = at
-    this.end = end
-  }
-
-  set(buffer = NO_BYTES, at = 0, end = buffer.length): this {
-    this.buffer = buffer
-    this.at = at
-    this.end = end
-    return this
-  }
-
-  /** @returns where the skipped bytes begin */
-  skip(bytes: number): number {
-    const { at } = this
-    if (bytes > this.end - at) throw undecodable('a field is longer than its frame or table')
-    this.at = at + bytes
-    return at
+export class WireReader extends ByteReader {
+  protected truncated(): AmqpError {
+    return undecodable('a field is longer than its frame or table')
   }
 
   octet(): number {
@@ -36,7 +14,7 @@ export class WireReader {
   }
 
   short(): number {
-    return uint16At(this.buffer, this.skip(2))
+    return this.uint16()
   }
 
   long(): number {
@@ -60,7 +38,7 @@ export class WireReader {
 
   /** Returns a view of the buffer. */
   longstr(): Buffer {
-    return this.buffer.subarray(this.skip(this.long()), this.at)
+    return this.slice(this.long())
   }
 
   /**

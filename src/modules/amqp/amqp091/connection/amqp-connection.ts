@@ -275,7 +275,7 @@ export class AmqpConnection extends PeerConnection implements SessionPeer {
   async #open(handshake: Handshake, host: string): Promise<void> {
     const login = await handshake.enter(host)
     if (this.#phase !== 'running') return
-    const [group, replay] = [this.#parts.broker.hostDirectory.elsewhere(host), handshake.takeReplay(host)]
+    const [group, replay] = [this.#parts.amqp.hostDirectory.elsewhere(host), handshake.takeReplay(host)]
     if (group !== undefined)
       return this.#parts.passed.passOpened(group, this.#socket, () =>
         this.#phase === 'running' ? this.handOver(Buffer.concat([replay, this.#frames.unread()])) : undefined,

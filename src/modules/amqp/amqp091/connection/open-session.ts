@@ -1,16 +1,12 @@
 import type { Caller } from '../../../../access/caller.ts'
 import type { HostLogin } from '../../../../access/host-login.ts'
-import { HostPermit } from '../../model/access/host-permit.ts'
 import type { Principal } from '../../../../auth/authority.ts'
 import { lackOfMemory } from '../../../../base/heap-budget.ts'
-import type {
-  ChannelFacts,
-  ConnectionFacts,
-  HostConnection,
-} from '../../model/types/clients.ts'
+import type { ContentMemory } from '../../connections/content-memory.ts'
+import { HostPermit } from '../../model/access/host-permit.ts'
+import type { ChannelFacts, ConnectionFacts, HostConnection } from '../../model/types/clients.ts'
 import { tableOf } from '../../model/types/table.ts'
 import type { VirtualHost } from '../../model/virtual-host.ts'
-import type { ContentMemory } from '../../connections/content-memory.ts'
 import { rotate } from '../channel/deliveries.ts'
 import type { AmqpParts } from '../channel/session.ts'
 import type { Verdict } from '../channel/unacked.ts'
@@ -58,7 +54,7 @@ export class OpenSession implements InputOwner, HostConnection {
     this.parts = parts
     this.peer = peer
     this.terms = terms
-    this.host = parts.broker.hosts.connect(host, this)
+    this.host = parts.amqp.hosts.connect(host, this)
     this.permit = new HostPermit(login, this.host)
     this.#connectedMs = parts.broker.host.clock.nowMs()
   }
@@ -153,7 +149,7 @@ export class OpenSession implements InputOwner, HostConnection {
     this.#isEnded = true
     this.window.close()
     const works = Array.from(this.inputs.values(), (input) => input.end(verdict))
-    this.parts.broker.hosts.traffic.channelsClosed += this.inputs.size
+    this.parts.amqp.hosts.traffic.channelsClosed += this.inputs.size
     this.inputs.clear()
     return [...works, this.host.disconnect(this)].filter((work) => work !== undefined)
   }
@@ -182,7 +178,7 @@ export class OpenSession implements InputOwner, HostConnection {
   }
 
   remove(number: number): void {
-    if (this.inputs.delete(number)) this.parts.broker.hosts.traffic.channelsClosed++
+    if (this.inputs.delete(number)) this.parts.amqp.hosts.traffic.channelsClosed++
     this.peer.chargeOf('consumers').count(-CHANNEL_BYTES)
   }
 
@@ -230,7 +226,7 @@ export class OpenSession implements InputOwner, HostConnection {
     charge.count(CHANNEL_BYTES)
     const input = new ChannelInput(this, number)
     this.inputs.set(number, input)
-    this.parts.broker.hosts.traffic.channelsOpened++
+    this.parts.amqp.hosts.traffic.channelsOpened++
     input.channel.send('channel.open-ok')
   }
 }

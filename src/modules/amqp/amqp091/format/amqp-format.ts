@@ -1,13 +1,9 @@
-import { summaryOf } from '../../model/formats/jms-deaths.ts'
-import { unmet } from '../../model/types/host-error.ts'
-import type {
-  Death,
-  MessageFormat,
-  MessageProperties,
-} from '../../model/types/message-format.ts'
-import { isList, isTable, NO_FIELDS, type Table, Timestamp } from '../../model/types/table.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { byteAt } from '../../../../protocol/bytes/big-endian.ts'
+import { summaryOf } from '../../model/formats/jms-deaths.ts'
+import { unmet } from '../../model/types/host-error.ts'
+import type { Death, MessageFormat, MessageProperties } from '../../model/types/message-format.ts'
+import { isList, isTable, NO_FIELDS, type Table, Timestamp } from '../../model/types/table.ts'
 import { AmqpError } from '../codec/amqp-error.ts'
 import type { TableChanges } from '../codec/field-table.ts'
 import { FRAME_BYTES_MAX } from '../codec/frames.ts'

@@ -1,9 +1,9 @@
-import { REPLY_QUEUE } from '../../model/direct-replies.ts'
-import { unmet } from '../../model/types/host-error.ts'
-import { isList, type Value } from '../../model/types/table.ts'
-import { TEN_YEARS_MS } from '../../model/rules/settings.ts'
 import { NO_KEYS, type QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { isAscii, RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
+import { REPLY_QUEUE } from '../../model/direct-replies.ts'
+import { TEN_YEARS_MS } from '../../model/rules/settings.ts'
+import { unmet } from '../../model/types/host-error.ts'
+import { isList, type Value } from '../../model/types/table.ts'
 import { readValue, skipValue } from '../codec/field-table.ts'
 import {
   type HeadChanges,

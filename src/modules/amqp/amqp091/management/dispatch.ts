@@ -4,6 +4,7 @@ import { MqError } from '../../../../base/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../../../base/http-server.ts'
 import { waitUntil } from '../../../../base/wait-until.ts'
 import type { HttpConnection } from '../../../../transport/http-connection.ts'
+import { amqpModel } from '../../model/amqp-model.ts'
 import { findRoute, type Match } from './router.ts'
 import { type ApiParts, Call } from './routes/call.ts'
 import { forward } from './routes/other-groups.ts'
@@ -63,7 +64,8 @@ async function logIn(parts: ApiParts, request: HttpRequest, connection: HttpConn
 }
 
 async function run(call: Call, { isChange, route }: Match): Promise<HttpResponse> {
-  const { host, hostDirectory, queues } = call.broker
+  const { host, queues } = call.broker
+  const { hostDirectory } = call.broker.feature(amqpModel)
   call.requireRole(route.role)
   if (isChange) await call.readBody(route.bodyBytesMax ?? BODY_BYTES_MAX)
   await waitUntil(host.clock, () => queues.isLoaded, LOADING_MS_MAX)

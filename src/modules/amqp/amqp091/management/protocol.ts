@@ -1,7 +1,6 @@
 import { integer, path } from '../../../../base/setting.ts'
 import type { Protocol } from '../../../contract/protocol.ts'
 import { ManagementService } from './service.ts'
-import { importedDigest } from './state/imported-digest.ts'
 
 const settings = {
   amqpManagementPort: integer(
@@ -30,6 +29,5 @@ export const amqpManagement: Protocol<typeof settings> = {
   atFollower: 'proxy',
   crossesGroups: true,
   awaitsCommits: true,
-  features: [importedDigest],
   start: (context) => new ManagementService(context),
 }

@@ -4,6 +4,7 @@ import { hasDataOf } from '../../../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../../../contract/gateway.ts'
 import { IgnoredLog } from '../../../contract/ignored.ts'
 import type { Service, ServiceContext } from '../../../contract/service.ts'
+import { amqpModel } from '../../model/amqp-model.ts'
 import type { StartupImport } from './definitions/startup-import.ts'
 
 type Context = ServiceContext<{ readonly amqpDefinitionsFile: string }>
@@ -31,7 +32,7 @@ export class ManagementService implements Service {
 
   opened(broker: Broker, cluster: Cluster): void {
     const accounts = this.#context.management.hostAccounts
-    broker.hostDirectory.onDeleted((vhost) => accounts.forgetHost(vhost))
+    broker.feature(amqpModel).hostDirectory.onDeleted((vhost) => accounts.forgetHost(vhost))
     this.#startup?.watch({ accounts, broker, cluster, ignored: this.#ignored })
   }
 

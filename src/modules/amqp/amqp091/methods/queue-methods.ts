@@ -1,6 +1,6 @@
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import { REPLY_QUEUE } from '../../model/direct-replies.ts'
 import { HostError, titleOf } from '../../model/types/host-error.ts'
-import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { Channel } from '../channel/channel.ts'
 import type { Fields } from '../codec/methods.ts'
 import { afterDeliveries, type Handled, type Handlers, reply, stripped } from './handler.ts'
@@ -52,7 +52,7 @@ function declare(channel: Channel, name: string, method: Fields<'queue.declare'>
 /** Spring AMQP detects direct reply-to like this, and a responder learns whether its requester is still there. */
 function inspectReplies(channel: Channel, queue: string, nowait: boolean): Handled {
   const { host, parts } = channel.session
-  if (queue !== REPLY_QUEUE && !parts.broker.hosts.replies.find(host.name, queue))
+  if (queue !== REPLY_QUEUE && !parts.amqp.hosts.replies.find(host.name, queue))
     throw new HostError('notFound', `no ${titleOf('queue', queue, host.name)}`)
   channel.lastQueue = queue
   return reply(channel, nowait, 'queue.declare-ok', { queue, consumerCount: 1 })

@@ -1,12 +1,13 @@
 import type { TestContext } from 'node:test'
+import type { QueueStatus } from '../../../../broker/queues/model/queue-counts.ts'
+import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../../contract/test-kit/test-gateway.ts'
+import { amqp10Gateway } from '../../amqp10/amqp10-gateway.ts'
+import { amqpFormats } from '../../formats.ts'
+import { amqpModel } from '../../model/amqp-model.ts'
 import { OPERATOR } from '../../model/types/clients.ts'
 import type { Table } from '../../model/types/table.ts'
-import type { QueueStatus } from '../../../../broker/queues/model/queue-counts.ts'
-import { amqp10Gateway } from '../../amqp10/amqp10-gateway.ts'
-import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../../contract/test-kit/test-gateway.ts'
 import { AmqpGateway } from '../amqp-gateway.ts'
 import { amqpSettings } from '../settings.ts'
-import { amqpState } from '../state/amqp-state.ts'
 import { openingFrames, TestAmqpClient, type TestLogin } from './test-client.ts'
 
 /** The AMQP gateway of a test broker. */
@@ -22,7 +23,7 @@ export class TestAmqp extends TestGateway {
   )
 
   static open(t: Pick<TestContext, 'after'>, options: TestGatewayOptions = {}): Promise<TestAmqp> {
-    return new TestAmqp({ ...options, features: [amqpState] }).listen(t)
+    return new TestAmqp({ ...options, features: [amqpFormats] }).listen(t)
   }
 
   /** Returns a client that has sent nothing. */
@@ -40,7 +41,7 @@ export class TestAmqp extends TestGateway {
 
   /** Declares a durable queue. @returns a function that reads its status */
   queue(name: string, given: Table = {}): () => QueueStatus {
-    const { queues } = this.test.broker.hosts.get('/')
+    const { queues } = this.test.broker.feature(amqpModel).hosts.get('/')
     const queue = queues.declare(
       { name, isDurable: true, isExclusive: false, isAutoDelete: false, arguments: given },
       OPERATOR,

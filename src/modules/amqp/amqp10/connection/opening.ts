@@ -1,8 +1,8 @@
 // The fields of `open` (§2.7.1).
 import { RELEASE } from '../../../../base/release.ts'
 import { nodeOf } from '../../../../broker/admin/reports/node-figures.ts'
-import { SCHEMES } from '../../model/jms-message/address.ts'
 import type { Greeting } from '../../jms/model/requests.ts'
+import { SCHEMES } from '../../model/jms-message/address.ts'
 import { FRAME_BYTES_MAX, FRAME_BYTES_MIN } from '../codec/frames.ts'
 import type { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'

@@ -1,6 +1,7 @@
 // The fields of `attach` (§2.7.3), with its source and target (§3.5).
-import { Sized } from '../../model/jms-message/typed.ts'
+
 import type { Verdict } from '../../jms/model/requests.ts'
+import { Sized } from '../../model/jms-message/typed.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, NO_ITEMS, Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'

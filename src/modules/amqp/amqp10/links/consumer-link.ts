@@ -1,8 +1,8 @@
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { bindingPlaceOf, exchangeOf, isTemporary } from '../../model/jms-message/destination.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { ConsumerOrder, Dispatch, Sink, SubscriptionName, Verdict } from '../../jms/model/requests.ts'
+import { bindingPlaceOf, exchangeOf, isTemporary } from '../../model/jms-message/destination.ts'
 import { T } from '../codec/type-codes.ts'
 import type { Writer } from '../codec/writer.ts'
 import { addressOf } from '../message/addresses.ts'
@@ -27,7 +27,8 @@ export class ConsumerLink extends Link implements Sink {
 
   deliver(message: QueueMessage, dispatch: Dispatch): number {
     const { channel } = this
-    const { host, hosts } = this.client.parts.broker
+    const { host } = this.client.parts.broker
+    const { hosts } = this.client.parts.amqp
     const { held, order } = this.#consumer as JmsConsumer
     const nowMs = dispatch.expiresMs > 0 ? host.clock.nowMs() : 0
     const writer = channel.beginTransfer(this)

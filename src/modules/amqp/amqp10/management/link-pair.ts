@@ -1,7 +1,8 @@
 // RabbitMQ's management node: two links of one name carry requests and responses (HTTP over AMQP, working draft 06).
-import { HostDenial } from '../../model/access/host-permit.ts'
+
 import { isBusy } from '../../../../base/errors.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
+import { HostDenial } from '../../model/access/host-permit.ts'
 import { Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'
 import { Writer } from '../codec/writer.ts'

@@ -1,14 +1,7 @@
-import {
-  isList,
-  isTable,
-  NO_FIELDS,
-  type Table,
-  Timestamp,
-  type Value,
-} from '../../model/types/table.ts'
-import { checkedTable } from '../../model/rules/value-checks.ts'
-import { Sized, type Typed } from '../../model/jms-message/typed.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
+import { Sized, type Typed } from '../../model/jms-message/typed.ts'
+import { checkedTable } from '../../model/rules/value-checks.ts'
+import { isList, isTable, NO_FIELDS, type Table, Timestamp, type Value } from '../../model/types/table.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_ITEMS, type Reader } from '../codec/reader.ts'
 import { T } from '../codec/type-codes.ts'

@@ -1,17 +1,17 @@
 // The paths and status codes are those of RabbitMQ 4.2.
 
-import { HostDeclarations } from '../../model/access/host-declarations.ts'
 import type { Logger } from '../../../../base/host.ts'
+import { nodeOf } from '../../../../broker/admin/reports/node-figures.ts'
+import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
+import type { Session } from '../../jms/model/parts.ts'
+import { type Reason, Refusal, refusalOf } from '../../jms/model/refusal.ts'
+import { HostDeclarations } from '../../model/access/host-declarations.ts'
 import { isDirectReplyKey } from '../../model/direct-replies.ts'
+import { unescaped } from '../../model/jms-message/address.ts'
 import type { Binding } from '../../model/types/definitions.ts'
 import { unmet } from '../../model/types/host-error.ts'
 import { isTable, NO_FIELDS, type Table, textOf, type Value } from '../../model/types/table.ts'
-import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
-import type { Queue } from '../../../../broker/queues/model/queue.ts'
-import { nodeOf } from '../../../../broker/admin/reports/node-figures.ts'
-import { unescaped } from '../../model/jms-message/address.ts'
-import type { Session } from '../../jms/model/parts.ts'
-import { type Reason, Refusal, refusalOf } from '../../jms/model/refusal.ts'
 import { type GivenRequest, type Response, typedOf } from './messages.ts'
 
 const STATUSES: Readonly<Partial<Record<Reason, number>>> = {
@@ -88,7 +88,7 @@ export class Request {
   /** A responder asks for the queue of its requester, so that of another connection is not locked here. */
   #inspectQueue(name: string): Response {
     const { host, parts } = this.#session
-    if (isDirectReplyKey(name) && parts.broker.hosts.replies.find(host.name, name))
+    if (isDirectReplyKey(name) && parts.amqp.hosts.replies.find(host.name, name))
       return this.#described(200, {
         ...QUEUE,
         name,

@@ -1,4 +1,11 @@
-import { type Address, KINDS, parseName, parsePath, pathOf, SCHEMES } from '../../model/jms-message/address.ts'
+import {
+  type Address,
+  KINDS,
+  parseName,
+  parsePath,
+  pathOf,
+  SCHEMES,
+} from '../../model/jms-message/address.ts'
 import { type Destination, exchangeOf, keyOf } from '../../model/jms-message/destination.ts'
 
 /** By the values of `x-opt-jms-dest` and `x-opt-jms-reply-to`. */

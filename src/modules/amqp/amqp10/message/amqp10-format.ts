@@ -1,5 +1,4 @@
 import { MqError } from '../../../../base/errors.ts'
-import type { JmsFormat } from '../../model/types/jms-format.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import {
   DEFAULT_PRIORITY,
@@ -8,6 +7,7 @@ import {
   type PlainHead,
 } from '../../model/jms-message/content.ts'
 import type { Typed, TypedMap } from '../../model/jms-message/typed.ts'
+import type { JmsFormat } from '../../model/types/jms-format.ts'
 import { D } from '../codec/descriptors.ts'
 import { NO_BYTES, Reader } from '../codec/reader.ts'
 import { isText, T } from '../codec/type-codes.ts'

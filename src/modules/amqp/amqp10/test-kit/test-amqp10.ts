@@ -2,6 +2,7 @@ import type { TestContext } from 'node:test'
 import type { Gateway } from '../../../contract/gateway.ts'
 import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../../contract/test-kit/test-gateway.ts'
 import { jmsSettings } from '../../jms/model/settings.ts'
+import { amqpModel } from '../../model/amqp-model.ts'
 import { amqp10Gateway } from '../amqp10-gateway.ts'
 import { AMQP_HEADER } from '../codec/protocol-headers.ts'
 import { amqp10Format } from '../message/amqp10-format.ts'
@@ -24,7 +25,7 @@ export class TestAmqp10 extends TestGateway {
 
   static open(t: Pick<TestContext, 'after'>, options: TestGatewayOptions = {}): Promise<TestAmqp10> {
     const amqp = new TestAmqp10(options)
-    amqp.test.broker.hosts.formats.addJms(amqp10Format)
+    amqp.test.broker.feature(amqpModel).hosts.formats.addJms(amqp10Format)
     return amqp.listen(t)
   }
 

@@ -1,13 +1,7 @@
-import { HostDenial, subjectOf } from '../../model/access/host-permit.ts'
 import { forEachInSteps } from '../../../../base/steps.ts'
-import { isDirectReplyKey } from '../../model/direct-replies.ts'
-import type { Binding, QueueDefinition } from '../../model/types/definitions.ts'
-import { JMS_ARGUMENT, OWN_QUEUE } from '../../model/types/jms-format.ts'
-import { NO_FIELDS, type Table } from '../../model/types/table.ts'
-import { completed } from '../../model/rules/queue-arguments.ts'
-import { isSettingOf } from '../../model/rules/settings.ts'
-import { checkName } from '../../model/rules/value-checks.ts'
 import type { Queue, QueueShape } from '../../../../broker/queues/model/queue.ts'
+import { HostDenial, subjectOf } from '../../model/access/host-permit.ts'
+import { isDirectReplyKey } from '../../model/direct-replies.ts'
 import {
   bindingPlaceOf,
   type Destination,
@@ -19,6 +13,12 @@ import {
   type Place,
   virtualTopicOf,
 } from '../../model/jms-message/destination.ts'
+import { completed } from '../../model/rules/queue-arguments.ts'
+import { isSettingOf } from '../../model/rules/settings.ts'
+import { checkName } from '../../model/rules/value-checks.ts'
+import type { Binding, QueueDefinition } from '../../model/types/definitions.ts'
+import { JMS_ARGUMENT, OWN_QUEUE } from '../../model/types/jms-format.ts'
+import { NO_FIELDS, type Table } from '../../model/types/table.ts'
 import { isScheduler } from '../model/delay.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
@@ -66,7 +66,7 @@ export class Destinations {
   admitTopicOf({ exchange, key }: Place, action: 'Pub' | 'Sub'): void {
     const { host, parts, permit } = this.#session
     const [topic = ''] = key.split('.')
-    if (exchange === 'amq.topic' && host.name === '/' && parts.broker.bridge.access.destination(topic))
+    if (exchange === 'amq.topic' && host.name === '/' && parts.amqp.hosts.extension?.hasTopic(topic))
       permit.toUseTopic(topic, action)
   }
 
@@ -128,7 +128,7 @@ export class Destinations {
     if (!isTemporary(destination)) return
     if (
       name.startsWith(OWN_PREFIX) ||
-      !parts.broker.jms.temporaryNames.isFreeFor(permit.login.name, host.name, name)
+      !parts.amqp.jms.temporaryNames.isFreeFor(permit.login.name, host.name, name)
     ) {
       const reason = `the name of the temporary destination ${name} is reserved for another client`
       permit.login.caller.logRefusal(reason)
@@ -154,7 +154,7 @@ export class Destinations {
   renewReservation(): void {
     const { host, parts, permit } = this.#session
     if (this.#reserved !== undefined && parts.broker.queues.isServing)
-      parts.broker.jms.temporaryNames.reserve(permit.login.name, host.name, this.#reserved)
+      parts.amqp.jms.temporaryNames.reserve(permit.login.name, host.name, this.#reserved)
   }
 
   /** @param endsConsumers otherwise a destination with consumers is refused */

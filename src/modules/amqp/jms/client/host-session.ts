@@ -1,18 +1,15 @@
 import type { Caller } from '../../../../access/caller.ts'
 import type { HostLogin } from '../../../../access/host-login.ts'
-import { HostDenial, HostPermit } from '../../model/access/host-permit.ts'
 import type { Principal } from '../../../../auth/authority.ts'
 import { ITEMS_PER_STEP, type Steps } from '../../../../base/steps.ts'
-import type {
-  ChannelFacts,
-  ConnectionFacts,
-  HostConnection,
-} from '../../model/types/clients.ts'
-import { checkName } from '../../model/rules/value-checks.ts'
-import type { VirtualHost } from '../../model/virtual-host.ts'
-import { JMS } from '../../model/jms/jms-state.ts'
 import type { ListedClient } from '../../../../protocol/model/listed-client.ts'
 import { SendWindow } from '../../../contract/send-window.ts'
+import { HostDenial, HostPermit } from '../../model/access/host-permit.ts'
+import { amqpModel } from '../../model/amqp-model.ts'
+import { JMS } from '../../model/jms/jms-state.ts'
+import { checkName } from '../../model/rules/value-checks.ts'
+import type { ChannelFacts, ConnectionFacts, HostConnection } from '../../model/types/clients.ts'
+import type { VirtualHost } from '../../model/virtual-host.ts'
 import type { ClientPeer, JmsParts } from '../model/parts.ts'
 import { Refusal, refusalOf } from '../model/refusal.ts'
 import type { Dispatch, Greeting } from '../model/requests.ts'
@@ -70,7 +67,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     login: HostLogin,
     greeting: Greeting & { readonly host: string },
   ): Promise<void> | undefined {
-    const { holders } = broker.jms
+    const { holders } = broker.feature(amqpModel).jms
     const [ofConnection, ofClient] = claimsOf(login, greeting)
     holders.get(ofConnection)?.force('the client has connected again')
     return holders.get(ofConnection)?.ending ?? holders.get(ofClient)?.ending
@@ -84,7 +81,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
   ) {
     const { broker, random } = parts
     const { clientId, connectionId, host } = greeting
-    const { holders } = broker.jms
+    const { holders } = broker.feature(amqpModel).jms
     checkName('the client id', clientId ?? '')
     checkName('the connection id', connectionId ?? '')
     broker.store.features.use(JMS)
@@ -96,7 +93,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
     this.peer = peer
     this.greeting = greeting
     this.origin = clientId || random.bytes(12).toString('base64url')
-    this.host = broker.hosts.connect(host, this)
+    this.host = broker.feature(amqpModel).hosts.connect(host, this)
     this.permit = new HostPermit(login, this.host)
     this.#connectedMs = broker.host.clock.nowMs()
     this.#claims = [ofConnection, ofClient].filter(Boolean)
@@ -130,7 +127,7 @@ export class HostSession<Token> implements ConsumerOwner, HostConnection {
       yield* consumer.closing()
       if (++count % ITEMS_PER_STEP === 0) yield
     }
-    for (const key of this.#claims) this.parts.broker.jms.holders.delete(key)
+    for (const key of this.#claims) this.parts.amqp.jms.holders.delete(key)
     this.destinations.renewReservation()
     this.host.disconnect(this)
   }

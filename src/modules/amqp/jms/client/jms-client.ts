@@ -1,9 +1,9 @@
 import { isBusy } from '../../../../base/errors.ts'
 import { forEachInSteps } from '../../../../base/steps.ts'
-import { NEEDS_SYNC } from '../../model/types/outcome.ts'
-import { checkName } from '../../model/rules/value-checks.ts'
 import { FEW_DELIVERIES } from '../../../../broker/queues/model/receiver.ts'
 import type { JmsHead } from '../../model/jms-message/content.ts'
+import { checkName } from '../../model/rules/value-checks.ts'
+import { NEEDS_SYNC } from '../../model/types/outcome.ts'
 import { isScheduler } from '../model/delay.ts'
 import { compositeProperties } from '../model/originals.ts'
 import { Refusal } from '../model/refusal.ts'
@@ -49,7 +49,7 @@ export class JmsClient<Token> extends HostSession<Token> {
       if (destinations.length > 1) this.#markComposite(sending)
       if (destinations[0] && isScheduler(destinations[0])) {
         this.destinations.admitSend(destinations[0])
-        this.#manage(this.parts.broker.hosts.formats.jms(message.format).headOf(message.copy()), token)
+        this.#manage(this.parts.amqp.hosts.formats.jms(message.format).headOf(message.copy()), token)
       } else this.#answers.accept(token, this.#sender.send(sending, transaction, isAwaited))
     } catch (error) {
       if (isBusy(error)) this.#sendLater(copyOf(sending), token, transaction, isAwaited)
@@ -160,13 +160,13 @@ export class JmsClient<Token> extends HostSession<Token> {
 
   /** Called when a producer is closed, and repeats nothing any more. */
   forgetProducer(producer: string): void {
-    if (this.parts.broker.queues.isServing) this.parts.broker.jms.marks.delete(producer)
+    if (this.parts.broker.queues.isServing) this.parts.amqp.jms.marks.delete(producer)
   }
 
   #markComposite({ destinations, message }: Sending): void {
     if (destinations.some(isScheduler))
       throw new Refusal('destination', 'a request for the scheduler cannot have further destinations')
-    const format = this.parts.broker.hosts.formats.jms(message.format)
+    const format = this.parts.amqp.hosts.formats.jms(message.format)
     message.setHead(format.headWith(message, compositeProperties(destinations)))
   }
 

@@ -1,5 +1,4 @@
 import { forEachInSteps, runToEnd, type Steps } from '../../../../base/steps.ts'
-import { OWN_QUEUE } from '../../model/types/jms-format.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { type Delivery, redeliveriesOf } from '../../../../broker/queues/model/receiver.ts'
@@ -13,6 +12,7 @@ import {
   virtualTopicOf,
 } from '../../model/jms-message/destination.ts'
 import { compileSelector, type Selector } from '../../model/jms-message/selector.ts'
+import { OWN_QUEUE } from '../../model/types/jms-format.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { ConsumerOrder, Dispatch, Seen, Sink } from '../model/requests.ts'

@@ -1,13 +1,13 @@
-import type { ConsumerFacts } from '../../model/types/clients.ts'
-import { SELECTOR_ARGUMENT } from '../../model/types/jms-format.ts'
-import { NO_FIELDS } from '../../model/types/table.ts'
-import { JMS_RETURNS_MAX } from '../../model/rules/jms-rules.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Delivery, Receiver, Subscription } from '../../../../broker/queues/model/receiver.ts'
 import { javaHashCode } from '../../../../protocol/bytes/java-hash.ts'
 import { type Destination, destinationAt } from '../../model/jms-message/destination.ts'
 import type { Selector } from '../../model/jms-message/selector.ts'
+import { JMS_RETURNS_MAX } from '../../model/rules/jms-rules.ts'
+import type { ConsumerFacts } from '../../model/types/clients.ts'
+import { SELECTOR_ARGUMENT } from '../../model/types/jms-format.ts'
+import { NO_FIELDS } from '../../model/types/table.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { ConsumerOrder } from '../model/requests.ts'
@@ -35,7 +35,8 @@ export class QueueReader implements Receiver {
 
   constructor(owner: ReaderOwner, queue: Queue, destination: Destination | undefined) {
     const { order, selector, session } = owner
-    const { hosts, queues } = session.parts.broker
+    const { queues } = session.parts.broker
+    const { hosts } = session.parts.amqp
     if (session.host.queues.typeOf(queue) === 'stream')
       throw new Refusal(
         'unsupported',
@@ -65,7 +66,7 @@ export class QueueReader implements Receiver {
   }
 
   groupOf(message: QueueMessage): number {
-    const group = this.#owner.session.parts.broker.hosts.formats.jms(message.format).groupOf(message)
+    const group = this.#owner.session.parts.amqp.hosts.formats.jms(message.format).groupOf(message)
     if (group?.groupId === undefined) return 0
     const hash = 1 + (javaHashCode(group.groupId) & 0x1fff_ffff)
     return (group.groupSequence ?? 0) < 0 ? -hash : hash

@@ -1,13 +1,13 @@
 // The requests of ActiveMQ's scheduler, which are messages to a destination of their own.
 
-import { HostDenial } from '../../model/access/host-permit.ts'
-import { type ScheduledJob, ScheduledJobs } from '../../../bridge/model/feeds/scheduled-jobs.ts'
-import { JOB_PROPERTY, jobIdOf, ticketOf } from '../../../bridge/model/feeds/delayed-sends.ts'
-import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
 import { NO_KEYS } from '../../../../broker/queues/model/queue-message.ts'
+import { HostDenial } from '../../model/access/host-permit.ts'
+import { JOB_PROPERTY, jobIdOf, ticketOf } from '../../model/jms/job-ids.ts'
 import type { JmsHead } from '../../model/jms-message/content.ts'
 import { destinationAt } from '../../model/jms-message/destination.ts'
 import type { Typed } from '../../model/jms-message/typed.ts'
+import type { Jobs, ScheduledJob } from '../../model/types/host-extension.ts'
+import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
 import { DELAY_PROPERTY, millisecondsOf } from '../model/delay.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
@@ -24,12 +24,14 @@ interface Requester extends Session {
 export class SchedulerRequest {
   readonly #session: Requester
   readonly #head: JmsHead
-  readonly #jobs: ScheduledJobs
+  readonly #jobs: Jobs
 
   constructor(session: Requester, head: JmsHead) {
     this.#session = session
     this.#head = head
-    this.#jobs = new ScheduledJobs(session.parts.broker, session.host.name)
+    const { extension } = session.parts.amqp.hosts
+    if (!extension) throw new Refusal('unavailable', 'this broker has no scheduler')
+    this.#jobs = extension.jobsOf(session.host.name)
   }
 
   /** @param reply sends a message for the client */
@@ -99,9 +101,7 @@ export class SchedulerRequest {
       [ORIGINAL_ADDRESS, message.key],
       [ORIGINAL_QUEUE, message.exchange === '' ? message.key : ''],
     ])
-    message.setHead(
-      this.#session.parts.broker.hosts.formats.jms(message.format).headWith(message, properties),
-    )
+    message.setHead(this.#session.parts.amqp.hosts.formats.jms(message.format).headWith(message, properties))
     message.ttlMs = -1
     message.moreKeys = NO_KEYS
     return message

@@ -1,11 +1,11 @@
-import { checkBodySize } from '../../model/access/host-publish.ts'
 import { MqError } from '../../../../base/errors.ts'
-import { isDirectReplyKey } from '../../model/direct-replies.ts'
-import { NEEDS_SYNC, REFUSED, ROUTED } from '../../model/types/outcome.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { CLIENT_ONLY } from '../../../contract/send-window.ts'
+import { checkBodySize } from '../../model/access/host-publish.ts'
+import { isDirectReplyKey } from '../../model/direct-replies.ts'
 import type { Address } from '../../model/jms-message/address.ts'
 import { type Destination, exchangeOf, keyOf } from '../../model/jms-message/destination.ts'
-import { CLIENT_ONLY } from '../../../contract/send-window.ts'
+import { NEEDS_SYNC, REFUSED, ROUTED } from '../../model/types/outcome.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal, UNROUTED } from '../model/refusal.ts'
 import type { Sending } from '../model/requests.ts'
@@ -90,7 +90,7 @@ export class Sender {
   /** A client can have several sends under way, and repeats all without an answer. One of them may have been refused. */
   #storeAlone(sending: Sending): number {
     const { destinations, producer, sequence } = sending
-    const { marks } = this.#session.parts.broker.jms
+    const { marks } = this.#session.parts.amqp.jms
     // sequence numbers begin at 1
     const last = producer === undefined ? 0 : Math.max(marks.lastOf(producer), 0)
     if (producer !== undefined && sequence < last && marks.hasSkipped(producer, sequence))
@@ -118,7 +118,7 @@ export class Sender {
 
   #replyDirectly(message: QueueMessage): boolean {
     const { host, parts } = this.#session
-    return message.delayMs <= 0 && parts.broker.hosts.replies.route(host.name, message)
+    return message.delayMs <= 0 && parts.amqp.hosts.replies.route(host.name, message)
   }
 
   /** After a failover, a client replays its transaction, and also repeats the send that was under way. */
@@ -134,11 +134,11 @@ export class Sender {
   }
 
   #isRepeated({ producer, sequence }: Sending): boolean {
-    return producer !== undefined && this.#session.parts.broker.jms.marks.covers(producer, sequence)
+    return producer !== undefined && this.#session.parts.amqp.jms.marks.covers(producer, sequence)
   }
 
   #mark({ producer, sequence }: Sending): void {
-    if (producer !== undefined) this.#session.parts.broker.jms.marks.set(producer, sequence)
+    if (producer !== undefined) this.#session.parts.amqp.jms.marks.set(producer, sequence)
   }
 
   #needsOf({ isPersistent }: Sending): number {

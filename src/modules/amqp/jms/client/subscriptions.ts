@@ -1,14 +1,10 @@
-import { subjectOf } from '../../model/access/host-permit.ts'
-import type { Binding } from '../../model/types/definitions.ts'
-import {
-  JMS_ARGUMENT,
-  NO_LOCAL_ARGUMENT,
-  SELECTOR_ARGUMENT,
-} from '../../model/types/jms-format.ts'
-import { isList, isTable, NO_FIELDS, textOf } from '../../model/types/table.ts'
-import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
+import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
+import { subjectOf } from '../../model/access/host-permit.ts'
 import { destinationAt, isTemporary } from '../../model/jms-message/destination.ts'
+import type { Binding } from '../../model/types/definitions.ts'
+import { JMS_ARGUMENT, NO_LOCAL_ARGUMENT, SELECTOR_ARGUMENT } from '../../model/types/jms-format.ts'
+import { isList, isTable, NO_FIELDS, textOf } from '../../model/types/table.ts'
 import type { Session } from '../model/parts.ts'
 import { Refusal } from '../model/refusal.ts'
 import type { Interest, SubscriptionName } from '../model/requests.ts'

@@ -1,5 +1,5 @@
-import { JOB_PROPERTY } from '../../../bridge/model/feeds/delayed-sends.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { JOB_PROPERTY } from '../../model/jms/job-ids.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import { Sized, type Typed } from '../../model/jms-message/typed.ts'
 import { Refusal } from './refusal.ts'

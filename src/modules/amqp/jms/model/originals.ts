@@ -1,8 +1,9 @@
 // The original destination of a message, which its properties keep.
-import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
+
 import { parseName, unescaped } from '../../model/jms-message/address.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
 import type { Typed, TypedMap } from '../../model/jms-message/typed.ts'
+import { ORIGINAL_ADDRESS, ORIGINAL_QUEUE } from '../../model/types/jms-format.ts'
 
 /** The queues and topics of a composite destination. A search for the prefix `ORIGINAL_ADDRESS` finds both. */
 const ORIGINAL_LIST = `${ORIGINAL_ADDRESS}ES`

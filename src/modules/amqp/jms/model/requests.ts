@@ -1,7 +1,8 @@
 // What a gateway passes to its `JmsClient`.
-import type { Table } from '../../model/types/table.ts'
+
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
+import type { Table } from '../../model/types/table.ts'
 import type { Refusal } from './refusal.ts'
 
 export interface Greeting {

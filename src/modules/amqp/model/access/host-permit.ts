@@ -1,13 +1,13 @@
+import type { HostLogin } from '../../../../access/host-login.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
 import { HOST_ACTIONS, type HostAction } from '../../../../auth/host-grants.ts'
+import { destinationAt, isTemporary } from '../jms-message/destination.ts'
+import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
 import type { Binding, DestinationKind } from '../types/definitions.ts'
 import { HostError, titleOf, unmet } from '../types/host-error.ts'
-import type { Table } from '../types/table.ts'
-import { DEAD_LETTER_QUEUE_ARGUMENT, deadLetterQueueOf } from '../rules/jms-rules.ts'
-import type { VirtualHost } from '../virtual-host.ts'
 import { DEFAULT_EXCHANGE } from '../types/host-reports.ts'
-import { destinationAt, isTemporary } from '../jms-message/destination.ts'
-import type { HostLogin } from '../../../../access/host-login.ts'
+import type { Table } from '../types/table.ts'
+import type { VirtualHost } from '../virtual-host.ts'
 
 /** The argument with the exchange that gets the messages of a queue or an exchange. */
 const FORWARDS = { queue: 'x-dead-letter-exchange', exchange: 'alternate-exchange' } as const

@@ -1,9 +1,10 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { amqpModel } from '../amqp-model.ts'
+import { checkName } from '../rules/value-checks.ts'
 import type { Actor } from '../types/clients.ts'
 import { DEFAULT_FORMAT, type MessageProperties } from '../types/message-format.ts'
-import { checkName } from '../rules/value-checks.ts'
-import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { HostPermit } from './host-permit.ts'
 
 interface Draft {
@@ -26,7 +27,7 @@ export function publishOne(
   const message = Object.assign(new QueueMessage(), { exchange, key })
   message.setBody(body)
   checkBodySize(sender.broker, message)
-  sender.broker.hosts.formats.of(DEFAULT_FORMAT).setProperties(message, properties)
+  sender.broker.feature(amqpModel).hosts.formats.of(DEFAULT_FORMAT).setProperties(message, properties)
   for (const each of [key, ...message.moreKeys]) permit.toPublish(exchange, each)
   if (properties.userId !== undefined) permit.toSignAs(properties.userId)
   permit.login.caller.admitSend({}, 1, message.bodyBytes)

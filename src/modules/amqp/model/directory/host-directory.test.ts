@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Edit } from '../../../../broker/tables/catalogue/section.ts'
+import { TestCatalogue } from '../../../../broker/tables/catalogue/test-kit/test-catalogue.ts'
 import { DISPUTES } from '../../../../protocol/catalogue/disputes.ts'
 import { GROUPS, type GroupEntry } from '../../../../protocol/catalogue/groups.ts'
 import { HOSTS } from '../../../../protocol/catalogue/hosts.ts'
-import type { Edit } from '../../../../broker/tables/catalogue/section.ts'
-import { TestCatalogue } from '../../../../broker/tables/catalogue/test-kit/test-catalogue.ts'
+import { amqpModel } from '../amqp-model.ts'
 import { OPERATOR } from '../types/clients.ts'
 
 const DURABLE = { isDurable: true, isAutoDelete: false, arguments: {} }
@@ -20,13 +21,19 @@ async function setUp() {
     await change((draft) => draft.set(GROUPS, group, ACTIVE))
   }
   const put = async (at: string, name: string, group?: string) =>
-    test.run(of(at).hostDirectory.put(name, () => ({}), group))
+    test.run(
+      of(at)
+        .feature(amqpModel)
+        .hostDirectory.put(name, () => ({}), group),
+    )
   const addQueue = (at: string, name: string) =>
     of(at)
+      .feature(amqpModel)
       .hosts.get(name)
       .queues.declare({ ...DURABLE, name: 'q', isExclusive: false }, OPERATOR)
   const hostsOf = (at: string) =>
     of(at)
+      .feature(amqpModel)
       .hosts.all()
       .map(({ name, queues }) => `${name}:${queues.count}`)
   return { test, of, change, start, put, addQueue, hostsOf }
@@ -50,14 +57,19 @@ describe('the directory of virtual hosts', () => {
   it('refuses to delete a protected host, at any group', async () => {
     const { hostsOf, of, put, test } = await setUp()
     const protect = (isProtected: boolean) =>
-      test.run(of('a').hostDirectory.put('x', () => ({ isProtected })))
+      test.run(
+        of('a')
+          .feature(amqpModel)
+          .hostDirectory.put('x', () => ({ isProtected })),
+      )
     await put('a', 'x', 'b')
     await protect(true)
-    assert.equal(of('b').hosts.get('x').settings.isProtected, true)
-    for (const at of ['a', 'b']) await assert.rejects(test.run(of(at).hostDirectory.delete('x')), /protected/)
+    assert.equal(of('b').feature(amqpModel).hosts.get('x').settings.isProtected, true)
+    for (const at of ['a', 'b'])
+      await assert.rejects(test.run(of(at).feature(amqpModel).hostDirectory.delete('x')), /protected/)
     await protect(false)
-    assert.ok(!('isProtected' in of('b').hosts.get('x').settings))
-    await test.run(of('a').hostDirectory.delete('x'))
+    assert.ok(!('isProtected' in of('b').feature(amqpModel).hosts.get('x').settings))
+    await test.run(of('a').feature(amqpModel).hostDirectory.delete('x'))
     assert.deepEqual(hostsOf('b'), [])
   })
 
@@ -68,11 +80,12 @@ describe('the directory of virtual hosts', () => {
       addQueue('b', name)
     }
     await test.stop('b')
-    for (const name of ['/', 'gone', 'anew']) assert.ok(await test.run(of('a').hostDirectory.delete(name)))
+    for (const name of ['/', 'gone', 'anew'])
+      assert.ok(await test.run(of('a').feature(amqpModel).hostDirectory.delete(name)))
     await put('a', 'anew', 'b')
     await start('b')
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [[], ['kept:1', 'anew:0']])
-    assert.equal(of('a').hostDirectory.elsewhere('/'), 'b', 'the sessions stay')
+    assert.equal(of('a').feature(amqpModel).hostDirectory.elsewhere('/'), 'b', 'the sessions stay')
   })
 
   it('moves only hosts without queues from a draining group, with their exchanges', async () => {
@@ -80,27 +93,30 @@ describe('the directory of virtual hosts', () => {
     for (const name of ['used', 'idle']) await put('a', name)
     addQueue('a', 'used')
     of('a')
+      .feature(amqpModel)
       .hosts.get('idle')
       .exchanges.declare({ ...DURABLE, name: 'x', type: 'topic', isInternal: false })
     await assert.rejects(put('a', 'used', 'b'), /has queues/)
     await assert.rejects(put('b', 'used', 'b'), /is on a/)
     await change((draft) => draft.set(GROUPS, 'a', { ...ACTIVE, state: 'draining' }))
-    assert.deepEqual(of('a').hostDirectory.blocking(), ['used'])
-    await test.run(of('a').hostDirectory.vacate())
+    assert.deepEqual(of('a').feature(amqpModel).hostDirectory.blocking(), ['used'])
+    await test.run(of('a').feature(amqpModel).hostDirectory.vacate())
     await put('a', 'new')
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['used:1'], ['/:0', 'idle:0', 'new:0']])
-    assert.ok(of('b').hosts.get('idle').exchanges.find('x'))
+    assert.ok(of('b').feature(amqpModel).hosts.get('idle').exchanges.find('x'))
   })
 
   it('reports the deletion of a local host unless another group has its name', async () => {
     const { change, of, put, test } = await setUp()
     const deleted: string[] = []
-    of('b').hostDirectory.onDeleted((name) => deleted.push(name))
+    of('b')
+      .feature(amqpModel)
+      .hostDirectory.onDeleted((name) => deleted.push(name))
     await put('a', 'recorded')
     for (const [name, groups] of Object.entries({ recorded: ['b'], both: ['a', 'b'], lone: ['b'] })) {
       await change((draft) => draft.set(DISPUTES, `vhost:${name}`, { groups }))
-      of('b').hosts.put(name)
-      assert.ok(await test.run(of('b').hostDirectory.delete(name)))
+      of('b').feature(amqpModel).hosts.put(name)
+      assert.ok(await test.run(of('b').feature(amqpModel).hostDirectory.delete(name)))
     }
     assert.deepEqual(deleted, ['lone'])
   })
@@ -109,14 +125,14 @@ describe('the directory of virtual hosts', () => {
     const { addQueue, change, hostsOf, of, put, test } = await setUp()
     await put('a', 'x')
     await change((draft) => draft.set(DISPUTES, 'vhost:x', { groups: ['b'] }))
-    of('b').hosts.put('x')
+    of('b').feature(amqpModel).hosts.put('x')
     addQueue('b', 'x')
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['/:0', 'x:0'], ['x:1']])
     await change((draft) => draft.delete(DISPUTES, 'vhost:x'))
-    await test.run(of('a').hostDirectory.delete('x'))
+    await test.run(of('a').feature(amqpModel).hostDirectory.delete('x'))
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['/:0'], ['x:1']])
     await put('a', 'x')
-    await test.run(of('b').hostDirectory.delete('x'))
+    await test.run(of('b').feature(amqpModel).hostDirectory.delete('x'))
     assert.deepEqual([hostsOf('a'), hostsOf('b')], [['/:0', 'x:0'], []])
   })
 })

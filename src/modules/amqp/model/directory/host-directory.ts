@@ -1,3 +1,4 @@
+import type { Draft } from '../../../../broker/tables/catalogue/section.ts'
 import { DISPUTES, disputedBy, disputeKey } from '../../../../protocol/catalogue/disputes.ts'
 import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
 import {
@@ -7,7 +8,6 @@ import {
   type HostEntry,
   type HostSettings,
 } from '../../../../protocol/catalogue/hosts.ts'
-import type { Draft } from '../../../../broker/tables/catalogue/section.ts'
 import { DEFAULT_SETTINGS } from '../host-state.ts'
 import { unmet } from '../types/host-error.ts'
 import { type DirectoryParts, HostSection } from './host-section.ts'
@@ -118,6 +118,11 @@ export class HostDirectory {
   /** The listener is called at the broker that has got the command, if no group has the name any more. */
   onDeleted(listener: (name: string) => unknown): void {
     this.#deletionListeners.push(listener)
+  }
+
+  /** Lets another module keep virtual hosts on this group, as long as it has data in them. */
+  addContent(hasContent: (name: string) => boolean): void {
+    this.#section.contentTests.push(hasContent)
   }
 
   /** Returns the hosts that cannot leave this group. */

@@ -1,12 +1,11 @@
 import { messageOf } from '../../../../base/errors.ts'
 import type { Logger, Random } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
-import { DEFAULT_HOST, HOSTS, type HostEntry } from '../../../../protocol/catalogue/hosts.ts'
+import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
 import type { Catalogue } from '../../../../broker/tables/catalogue/catalogue.ts'
 import type { Section } from '../../../../broker/tables/catalogue/section.ts'
+import { DEFAULT_HOST, HOSTS, type HostEntry } from '../../../../protocol/catalogue/hosts.ts'
 import type { VirtualHosts } from '../virtual-hosts.ts'
-import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
-import type { Sessions } from '../../../mqtt/model/sessions.ts'
 
 const UPKEEP_MS = 1000
 
@@ -14,7 +13,6 @@ export interface DirectoryParts {
   readonly catalogue: Catalogue
   readonly engine: QueueEngine
   readonly hosts: VirtualHosts
-  readonly sessions: Pick<Sessions, 'isUsed'>
   readonly log: Logger
   readonly random: Random
   readonly scope: Scope
@@ -25,6 +23,8 @@ export interface DirectoryParts {
  * other entries, so it retries by itself, and each new leader checks all hosts.
  */
 export class HostSection implements Section<HostEntry> {
+  /** See `HostDirectory.addContent`. */
+  readonly contentTests: ((name: string) => boolean)[] = []
   readonly kind = HOSTS
   readonly placement = {
     isHere: ({ group }: HostEntry): boolean => group === this.#parts.catalogue.group,
@@ -77,8 +77,8 @@ export class HostSection implements Section<HostEntry> {
 
   /** Whether this group has queues, sessions or retained messages of a host. */
   hasContent(name: string): boolean {
-    const { engine, sessions } = this.#parts
-    return engine.countOf(name) > 0 || (name === DEFAULT_HOST && sessions.isUsed)
+    const { engine } = this.#parts
+    return engine.countOf(name) > 0 || this.contentTests.some((hasContent) => hasContent(name))
   }
 
   compared({ group, settings }: HostEntry): object {

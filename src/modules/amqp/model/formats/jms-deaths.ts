@@ -1,6 +1,7 @@
 // A property of JMS cannot be a list. So `x-death` is text: a line `count reason seconds queue exchange key` per death.
-import type { Typed } from '../jms-message/typed.ts'
+
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Typed } from '../jms-message/typed.ts'
 import type { Death } from '../types/message-format.ts'
 import { type Table, Timestamp } from '../types/table.ts'
 

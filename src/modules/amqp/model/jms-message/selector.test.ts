@@ -3,8 +3,8 @@ import { describe, it } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
 import { below } from '../../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
-import { Sized, type Typed } from './typed.ts'
 import { compileSelector } from './selector.ts'
+import { Sized, type Typed } from './typed.ts'
 
 const PROPERTIES = {
   n: new Sized('int', 7),

@@ -1,7 +1,7 @@
 import type { Feature } from '../../../../base/release.ts'
+import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
 import type { FeatureLevel } from '../../../../store/feature-level.ts'
 import type { HostConnection } from '../types/clients.ts'
-import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
 import { ProducerMarks } from './producer-marks.ts'
 import { TemporaryNames } from './temporary-names.ts'
 

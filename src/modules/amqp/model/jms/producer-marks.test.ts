@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { TestHosts } from '../../test-kit/test-hosts.ts'
+import { amqpModel } from '../amqp-model.ts'
 
 describe('ProducerMarks', () => {
   it('forgets idle producers before an older one that still sends', async (t) => {
     const test = new TestHosts(t)
-    const { jms, queues } = test.fixture.broker
+    const { queues } = test.fixture.broker
+    const { jms } = test.fixture.broker.feature(amqpModel)
     test.queue('q')
     // for speed
     queues.define = () => undefined
@@ -19,7 +21,7 @@ describe('ProducerMarks', () => {
   })
 
   it('merges the oldest gaps of a producer, and forgets all with it', (t) => {
-    const { marks } = new TestHosts(t).fixture.broker.jms
+    const { marks } = new TestHosts(t).fixture.broker.feature(amqpModel).jms
     for (let last = 0; last < 200; last += 2) marks.skip('p:1', last, last + 2)
     const skipped = (): number[] => [1, 2, 197, 198, 199, 200].filter((each) => marks.hasSkipped('p:1', each))
     assert.deepEqual(skipped(), [1, 2, 197, 199])

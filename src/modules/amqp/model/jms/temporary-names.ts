@@ -1,7 +1,7 @@
 import type { Feature } from '../../../../base/release.ts'
-import type { FeatureLevel } from '../../../../store/feature-level.ts'
 import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
 import type { QueueEngine } from '../../../../broker/queues/queue-engine.ts'
+import type { FeatureLevel } from '../../../../store/feature-level.ts'
 
 const TEMPORARY_NAMES: Feature = { name: 'temporary-names', level: 11 }
 

@@ -1,6 +1,6 @@
+import { typeOf } from '../rules/value-checks.ts'
 import { unmet } from '../types/host-error.ts'
 import { fieldOf, isEqual, type Table, textOf } from '../types/table.ts'
-import { typeOf } from '../rules/value-checks.ts'
 import type { ExchangeType } from './exchange-type.ts'
 import { itemsOf } from './few.ts'
 import { FILTER_ARGUMENTS } from './link-filter.ts'

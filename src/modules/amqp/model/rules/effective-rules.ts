@@ -1,6 +1,6 @@
-import { DEFAULT_PRIORITY } from '../jms-message/content.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { QueueRules } from '../../../../broker/queues/model/queue-rules.ts'
+import { DEFAULT_PRIORITY } from '../jms-message/content.ts'
 import type { AppliedPolicies, QueueType } from '../types/definitions.ts'
 import { DEFAULT_FORMAT } from '../types/message-format.ts'
 import type { Table, Value } from '../types/table.ts'

@@ -66,6 +66,30 @@ export interface HostExtension {
   /** Called at the leader. */
   exchangeDeleted(host: string, exchange: ExchangeDefinition): void
   readonly streams: Streams
+  readonly mover: {
+    /** Moves the ready messages of a queue to a topic. @returns the result for `queue move` */
+    move(queue: Queue, topic: string, countMax?: number): Promise<object>
+  }
+  /** Whether publishes can reach a topic of this name, at any broker group. */
+  hasTopic(name: string): boolean
+  /** Returns the delayed sends of a virtual host, for one request. */
+  jobsOf(host: string): Jobs
+}
+
+/** A delayed send that is neither due nor cancelled. */
+export interface ScheduledJob {
+  readonly ticket: number
+  readonly dueMs: number
+  readonly delayMs: number
+  readonly message: QueueMessage
+}
+
+export interface Jobs {
+  /** Those that were sent before the call. A job that is stored again meanwhile can come twice. */
+  all(): AsyncIterable<ScheduledJob>
+  find(ticket: number): Promise<ScheduledJob | undefined>
+  /** @returns false if it is too late @throws MqError outOfMemory, or if the feature level is too low */
+  cancel(job: ScheduledJob, user: string): boolean
 }
 
 /** A stream is a queue of the engine that stays empty. So the engine reports its deletion. */

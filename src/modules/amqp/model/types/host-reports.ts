@@ -1,7 +1,5 @@
 // Responses about virtual hosts and their content (docs/protocol/requests.md#virtual-hosts). They are plain JSON.
 
-import { MqError } from '../../../../base/errors.ts'
-
 /** The name of the default exchange in permissions and tools. */
 export const DEFAULT_EXCHANGE = 'amq.default'
 
@@ -70,17 +68,4 @@ export interface QueueReport extends QueueAmounts {
   readonly problem: string | undefined
   /** Recovered queues, and then those with the most messages. */
   readonly largest: readonly QueueFigures[]
-}
-
-export function encodeHostReport(report: object): Buffer {
-  return Buffer.from(JSON.stringify(report))
-}
-
-/** @throws MqError badBody */
-export function decodeHostReport<Report>(body: Buffer): Report {
-  try {
-    return JSON.parse(body.toString())
-  } catch (cause) {
-    throw new MqError('badBody', 'the report of the broker is not JSON', { cause })
-  }
 }

@@ -1,6 +1,6 @@
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { JmsBody, JmsHead } from '../jms-message/content.ts'
 import type { TypedMap } from '../jms-message/typed.ts'
-import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 
 /** The argument of a queue with the rules of JMS: `queue`, `temporary`, `subscription` or `shared`. */
 export const JMS_ARGUMENT = 'x-jms'

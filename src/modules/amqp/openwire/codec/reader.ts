@@ -2,36 +2,22 @@
 //     frame    size (4), type (1), fields          string   flag, size (2), modified UTF-8
 //     object   flag, type (1), fields              bytes    flag, size (4), bytes
 import { MqError } from '../../../../base/errors.ts'
-import { byteAt, int32At, int64At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
+import { byteAt, int32At, int64At } from '../../../../protocol/bytes/big-endian.ts'
+import { ByteReader } from '../../../../protocol/bytes/byte-reader.ts'
 import { fromModified } from './modified-utf8.ts'
 
 export const VERSION_MAX = 12
-export const NO_BYTES: Buffer = Buffer.alloc(0)
 
 export function malformed(what: string): MqError {
   return new MqError('badFrame', `invalid OpenWire frame: ${what}`)
 }
 
 /** All methods throw `malformed` at the end of the range. */
-export class Reader {
-  buffer: Buffer = NO_BYTES
-  at = 0
-  end = 0
+export class Reader extends ByteReader {
   version: number = VERSION_MAX
 
-  set(buffer: Buffer, at = 0, end: number = buffer.length): this {
-    this.buffer = buffer
-    this.at = at
-    this.end = end
-    return this
-  }
-
-  /** @returns where the skipped bytes begin */
-  skip(bytes: number): number {
-    const { at } = this
-    if (bytes < 0 || at + bytes > this.end) throw malformed('a field exceeds its frame')
-    this.at += bytes
-    return at
+  protected truncated(): MqError {
+    return malformed('a field exceeds its frame')
   }
 
   byte(): number {
@@ -40,10 +26,6 @@ export class Reader {
 
   flag(): boolean {
     return this.byte() !== 0
-  }
-
-  uint16(): number {
-    return uint16At(this.buffer, this.skip(2))
   }
 
   int(): number {
@@ -56,10 +38,6 @@ export class Reader {
 
   bigint(): bigint {
     return this.buffer.readBigInt64BE(this.skip(8))
-  }
-
-  slice(bytes: number): Buffer {
-    return this.buffer.subarray(this.skip(bytes), this.at)
   }
 
   text(bytes: number): string {

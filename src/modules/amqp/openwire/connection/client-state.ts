@@ -23,7 +23,7 @@ export class ClientState {
     this.client = client
     this.replies = replies
     this.ids = new DeliveryIds(client.parts.random)
-    this.dispatcher = new Dispatcher(replies, this.ids, client.parts.broker.hosts.formats, hasFailover)
+    this.dispatcher = new Dispatcher(replies, this.ids, client.parts.amqp.hosts.formats, hasFailover)
     this.transactions = new Transactions(client)
     this.producers = new Producers(client, replies, this.transactions, hasFailover)
     this.consumers = new SessionTable(client.peer)

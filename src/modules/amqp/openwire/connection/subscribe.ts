@@ -1,6 +1,6 @@
-import { checkName } from '../../model/rules/value-checks.ts'
-import type { Destination } from '../../model/jms-message/destination.ts'
 import type { ConsumerOrder } from '../../jms/model/requests.ts'
+import type { Destination } from '../../model/jms-message/destination.ts'
+import { checkName } from '../../model/rules/value-checks.ts'
 import { type CONSUMER_INFO, MESSAGE_DISPATCH } from '../codec/commands.ts'
 import type { ValueOf } from '../codec/shape.ts'
 import type { ClientState } from './client-state.ts'

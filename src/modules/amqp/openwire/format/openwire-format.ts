@@ -1,6 +1,5 @@
-import type { FeatureFactory } from '../../../../broker/broker.ts'
-import type { JmsFormat } from '../../model/types/jms-format.ts'
 import { byteAt } from '../../../../protocol/bytes/big-endian.ts'
+import type { JmsFormat } from '../../model/types/jms-format.ts'
 import { encodeMap } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'
 import { Writer } from '../codec/writer.ts'
@@ -30,14 +29,5 @@ export const openWireFormat: JmsFormat = {
     const all = encodeMap(new Map([...decodeHead(message).properties, ...properties]))
     skipHeaders(atHeaders(reader, message))
     return new Writer().raw(message.head, message.headAt, reader.at).bytes(all).written
-  },
-}
-
-/** Other protocols and the tools read these messages also while the port is off. */
-export const openWireState: FeatureFactory = {
-  name: 'openwire',
-  create(broker) {
-    broker.hosts.formats.addJms(openWireFormat)
-    return {}
   },
 }

@@ -5,11 +5,11 @@
 //     timestamp (8), JMS type, properties
 // The body is the content as it was sent.
 
-import { ORIGINAL_ADDRESS } from '../../model/types/jms-format.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { originalsIn } from '../../jms/model/originals.ts'
 import type { JmsHead } from '../../model/jms-message/content.ts'
 import type { Destination } from '../../model/jms-message/destination.ts'
-import { originalsIn } from '../../jms/model/originals.ts'
+import { ORIGINAL_ADDRESS } from '../../model/types/jms-format.ts'
 import { readDestinations, skipDestination, writeDestinations } from '../codec/destinations.ts'
 import { encodeMap, hasNameFrom, Primitives } from '../codec/primitives.ts'
 import { Reader } from '../codec/reader.ts'

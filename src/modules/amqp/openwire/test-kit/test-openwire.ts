@@ -1,9 +1,9 @@
 import type { TestContext } from 'node:test'
 import type { Gateway } from '../../../contract/gateway.ts'
 import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../../contract/test-kit/test-gateway.ts'
+import { amqpFormats } from '../../formats.ts'
 import { jmsSettings } from '../../jms/model/settings.ts'
 import type { CONNECTION_INFO } from '../codec/commands.ts'
-import { openWireState } from '../format/openwire-format.ts'
 import { openWireGateway } from '../gateway-code.ts'
 import { type Given, TestOpenWireClient } from './test-client.ts'
 
@@ -15,7 +15,7 @@ export class TestOpenWire extends TestGateway {
   })
 
   static open(t: Pick<TestContext, 'after'>, options: TestGatewayOptions = {}): Promise<TestOpenWire> {
-    return new TestOpenWire({ ...options, features: [openWireState] }).listen(t)
+    return new TestOpenWire({ ...options, features: [amqpFormats] }).listen(t)
   }
 
   /** Returns a client that has sent nothing. */

@@ -3,11 +3,11 @@
 //     flags:uint8    1: the body is bytes, not text. 2: it has JMSXGroupID
 //     lines          the headers that consumers get, as STOMP 1.2 encodes them. The first is message-id
 import { isUtf8 } from 'node:buffer'
-import type { JmsFormat } from '../../model/types/jms-format.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { DEFAULT_PRIORITY, type JmsHead } from '../../model/jms-message/content.ts'
 import { jsonOf } from '../../model/jms-message/plain-body.ts'
 import type { Typed, TypedMap } from '../../model/jms-message/typed.ts'
+import type { JmsFormat } from '../../model/types/jms-format.ts'
 import { addressOf, destinationOf } from './addresses.ts'
 import { flagOf, type Headers, headersOf, lineOf, linesOf } from './headers.ts'
 

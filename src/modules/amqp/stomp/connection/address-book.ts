@@ -1,6 +1,6 @@
-import { type Destination, isTemporary } from '../../model/jms-message/destination.ts'
 import { DESTINATIONS_MAX } from '../../jms/client/sender.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
+import { type Destination, isTemporary } from '../../model/jms-message/destination.ts'
 import { addressOf, destinationOf } from '../codec/addresses.ts'
 import { lineOf } from '../codec/headers.ts'
 import { type Client, entryBytes } from './parts.ts'

@@ -1,8 +1,9 @@
 // The headers of SUBSCRIBE and UNSUBSCRIBE, in both dialects.
-import { type Destination, exchangeOf } from '../../model/jms-message/destination.ts'
-import { CONVERTS_STRINGS } from '../../model/jms-message/selector.ts'
+
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { ConsumerOrder, SubscriptionName } from '../../jms/model/requests.ts'
+import { type Destination, exchangeOf } from '../../model/jms-message/destination.ts'
+import { CONVERTS_STRINGS } from '../../model/jms-message/selector.ts'
 import { flagOf, type Headers, integerOf, required } from '../codec/headers.ts'
 import { QUEUE_HEADERS, queueTermsOf } from './queue-terms.ts'
 

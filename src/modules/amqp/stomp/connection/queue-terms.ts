@@ -1,5 +1,5 @@
-import type { Value } from '../../model/types/table.ts'
 import type { QueueTerms } from '../../jms/model/requests.ts'
+import type { Value } from '../../model/types/table.ts'
 import { flagOf, type Headers, integerOf } from '../codec/headers.ts'
 
 /** The queue arguments that RabbitMQ takes from headers. With any other, a worker's declaration would differ. */

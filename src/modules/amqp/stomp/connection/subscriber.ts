@@ -1,15 +1,15 @@
-import { ORIGINAL_ADDRESS } from '../../model/types/jms-format.ts'
-import { DEFAULT_FORMAT } from '../../model/types/message-format.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { encodingOf } from '../../model/jms-message/content.ts'
-import type { Destination } from '../../model/jms-message/destination.ts'
-import { plainBodyOf } from '../../model/jms-message/plain-body.ts'
 import type { JmsConsumer } from '../../jms/client/jms-consumer.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { fallbackIdOf } from '../../jms/model/fallback-id.ts'
 import { originalsIn } from '../../jms/model/originals.ts'
 import type { Refusal } from '../../jms/model/refusal.ts'
 import type { Dispatch, Sink, Verdict } from '../../jms/model/requests.ts'
+import { encodingOf } from '../../model/jms-message/content.ts'
+import type { Destination } from '../../model/jms-message/destination.ts'
+import { plainBodyOf } from '../../model/jms-message/plain-body.ts'
+import { ORIGINAL_ADDRESS } from '../../model/types/jms-format.ts'
+import { DEFAULT_FORMAT } from '../../model/types/message-format.ts'
 import { addressOf } from '../codec/addresses.ts'
 import type { StompWriter } from '../codec/frame-writer.ts'
 import { lineOf, unescaped } from '../codec/headers.ts'
@@ -54,7 +54,7 @@ export class Subscriber implements Sink {
 
   deliver(message: QueueMessage, { destination, expiresMs, original, redeliveries, tag }: Dispatch): number {
     const { addresses, client, writer } = this.#owner
-    const format = client.parts.broker.hosts.formats.jms(message.format)
+    const format = client.parts.amqp.hosts.formats.jms(message.format)
     const body = format.bodyOf(message)
     const head = message.format === stompFormat.id ? undefined : format.headOf(message)
     const { bytes, contentType } = plainBodyOf(body, head?.contentType)

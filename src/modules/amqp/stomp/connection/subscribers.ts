@@ -1,7 +1,7 @@
-import { exchangeOf } from '../../model/jms-message/destination.ts'
 import type { Transaction } from '../../jms/client/transaction.ts'
 import { Refusal } from '../../jms/model/refusal.ts'
 import type { Verdict } from '../../jms/model/requests.ts'
+import { exchangeOf } from '../../model/jms-message/destination.ts'
 import type { StompWriter } from '../codec/frame-writer.ts'
 import { type Headers, required } from '../codec/headers.ts'
 import { AckIds } from './ack-ids.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../../contract/test-kit/test-gateway.ts'
-import { stomp } from '../protocol.ts'
+import { amqpFormats } from '../../formats.ts'
 import { type StompSettings, stompSettings } from '../settings.ts'
 import { StompGateway } from '../stomp-gateway.ts'
 import { type TestHeaders, TestStompClient } from './test-client.ts'
@@ -15,7 +15,7 @@ export class TestStomp extends TestGateway {
   readonly gateway: StompGateway
 
   private constructor({ stomp: settings, ...options }: Options) {
-    super({ ...options, features: stomp.features ?? [] })
+    super({ ...options, features: [amqpFormats] })
     this.gateway = new StompGateway(this.context, this.accounts, {
       ...fallbacksOf(stompSettings),
       ...settings,

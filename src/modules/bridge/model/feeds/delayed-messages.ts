@@ -1,20 +1,19 @@
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { timerOutMsAt } from '../../../../broker/send/timer/timer-message.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { PropertyName, propertiesText } from '../../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
+import { ONLY_ORIGIN } from '../../../amqp/model/formats/record-headers.ts'
 import { DELAYED_TYPE, type ExchangeDefinition } from '../../../amqp/model/types/definitions.ts'
 import { unmet } from '../../../amqp/model/types/host-error.ts'
 import type { Route } from '../../../amqp/model/types/host-extension.ts'
 import { REFUSED, ROUTED } from '../../../amqp/model/types/outcome.ts'
 import type { Table } from '../../../amqp/model/types/table.ts'
 import type { VirtualHost } from '../../../amqp/model/virtual-host.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { timerOutMsAt } from '../../../../broker/send/timer/timer-message.ts'
-import type { TimerSchedule } from '../../../../broker/send/timer/timer-schedule.ts'
-import type { Destination } from '../types/other-groups.ts'
-import { ONLY_ORIGIN } from '../../../amqp/model/formats/record-headers.ts'
-import { DUE_PREFIX, dueTopicOf, FOR_EVER } from '../topics/host-topics.ts'
+import { dueTopicOf, FOR_EVER } from '../topics/host-topics.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
+import type { Destination } from '../types/other-groups.ts'
 import { DelayedSends } from './delayed-sends.ts'
 import type { Feeds } from './feeds.ts'
 
@@ -52,17 +51,6 @@ export class DelayedMessages {
     this.#access = access
     this.#feeds = feeds
     this.sends = new DelayedSends(access.parts)
-  }
-
-  /** Whether messages may be waiting. It uses a replicated table, so it works in any role. */
-  get isUsed(): boolean {
-    return [...this.#access.parts.policies.topics()].some((name) => name.startsWith(DUE_PREFIX))
-  }
-
-  /** Like `isUsed`, but exact once all timers are indexed. Only for a master or leader. */
-  mayWaitIn(timers: TimerSchedule): boolean {
-    const { end, indexed } = timers.progress
-    return indexed < end || timers.counts().all.some(({ topic }) => topic.startsWith(DUE_PREFIX))
   }
 
   check({ host, message }: Route, exchange: ExchangeDefinition): void {
@@ -143,7 +131,7 @@ export class DelayedMessages {
     this.#trimLater(topic)
     this.#feeds.open(topic, (record) => {
       if (parts.store.refusal === undefined) this.#forward(host, name, record)
-      else parts.store.passDue('routing', () => this.#forward(host, name, record))
+      else parts.store.withPriority('routing', () => this.#forward(host, name, record))
       this.#trimLater(topic)
     })
     return topic

@@ -1,29 +1,18 @@
 import { QUEUE_RULES } from '../../../../base/release.ts'
+import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { JOB_PROPERTY, jobIdOf } from '../../../amqp/model/jms/job-ids.ts'
 import { OPERATOR } from '../../../amqp/model/types/clients.ts'
 import { ROUTED } from '../../../amqp/model/types/outcome.ts'
 import type { VirtualHost } from '../../../amqp/model/virtual-host.ts'
-import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { type BridgeParts, DefinitionKind } from '../types/bridge-parts.ts'
-import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
 import { SendTickets } from './send-tickets.ts'
 
 /** What the record of a message lacks. It is stored as JSON, before the further keys. */
 type Note = [ticket: number, origin: string, mayReachTopic: boolean]
 
-/** ActiveMQ's property with the id of a delayed send. */
-export const JOB_PROPERTY = 'scheduledJobId'
-
 /** An estimate for the memory budget. */
 const CANCELLED_BYTES = 160
-
-export function jobIdOf(ticket: number): string {
-  return `ID:job-${ticket}`
-}
-
-/** NaN for an id of another form. */
-export function ticketOf(jobId: string): number {
-  return Number(/^ID:job-(\d{1,15})$/.exec(jobId)?.[1])
-}
 
 /** What messages with `QueueMessage.delayMs` need before and after their wait. */
 export class DelayedSends {

@@ -1,14 +1,14 @@
 import { messageOf } from '../../../../base/errors.ts'
+import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import { recordBytesMax } from '../../../amqp/model/types/host-extension.ts'
-import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { DefinitionKind } from '../types/bridge-parts.ts'
-import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import { TopicTail } from '../topics/topic-tail.ts'
+import { DefinitionKind } from '../types/bridge-parts.ts'
 
 const RETRY_MS = 5000
 

@@ -1,6 +1,6 @@
 import { lowestOf } from '../../../../base/lists.ts'
-import { type BridgeParts, DefinitionKind } from '../types/bridge-parts.ts'
 import { DefinedMap } from '../../../../broker/queues/defined-map.ts'
+import { type BridgeParts, DefinitionKind } from '../types/bridge-parts.ts'
 
 const LAST = 'last'
 

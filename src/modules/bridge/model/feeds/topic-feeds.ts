@@ -1,6 +1,6 @@
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
-import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { isRoutedFor } from '../records/message-origin.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
 import type { Feeds } from './feeds.ts'

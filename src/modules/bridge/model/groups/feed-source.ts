@@ -1,4 +1,8 @@
 import { WorkSlices } from '../../../../base/work-slices.ts'
+import { QUEUES } from '../../../../broker/queues/journal/queue-topic.ts'
+import { shuttingDown } from '../../../../broker/shutting-down.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import { recordsIn } from '../../../../protocol/message/record-scan.ts'
 import {
   type FeedBatch,
@@ -7,10 +11,6 @@ import {
   NO_OFFSET,
   type WantedTopic,
 } from '../../../../protocol/peer/copy-calls.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import { QUEUES } from '../../../../broker/queues/journal/queue-topic.ts'
-import { shuttingDown } from '../../../../broker/shutting-down.ts'
-import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import { queueCountOf } from '../feeds/feeds.ts'
 import { isRoutedFor } from '../records/message-origin.ts'
 import { readFrom } from '../records/stored-records.ts'

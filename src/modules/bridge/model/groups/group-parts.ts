@@ -1,10 +1,10 @@
-import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { TopicFeeds } from '../feeds/topic-feeds.ts'
-import type { BridgeParts } from '../types/bridge-parts.ts'
 import type { DefinedMap } from '../../../../broker/queues/defined-map.ts'
-import type { Receipt, RemotePosition } from '../types/other-groups.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
+import type { TopicFeeds } from '../feeds/topic-feeds.ts'
 import type { TopicAccess } from '../topics/topic-access.ts'
+import type { BridgeParts } from '../types/bridge-parts.ts'
+import type { Receipt, RemotePosition } from '../types/other-groups.ts'
 
 /** A topic of the catalogue. */
 export interface SharedTopic {

@@ -1,10 +1,10 @@
 import { MqError } from '../../../../base/errors.ts'
-import { HOST_TOPIC_PREFIX } from '../../../../protocol/model/names.ts'
-import { LOCAL_MARK } from '../../../../protocol/model/remote-storage.ts'
 import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { RemoteTopic } from '../types/other-groups.ts'
+import { HOST_TOPIC_PREFIX } from '../../../../protocol/model/names.ts'
+import { LOCAL_MARK } from '../../../../protocol/model/remote-storage.ts'
 import { FOR_EVER } from '../topics/host-topics.ts'
+import type { RemoteTopic } from '../types/other-groups.ts'
 import type { GroupParts, OutboxTarget, SharedTopic } from './group-parts.ts'
 import { Outbox } from './outbox.ts'
 

@@ -1,11 +1,11 @@
 // How an inbox tells new records from those that it has stored.
 import { MqError } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import { recordsIn } from '../../../../protocol/message/record-scan.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { shuttingDown } from '../../../../broker/shutting-down.ts'
-import type { Receipt } from '../types/other-groups.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import { recordsIn } from '../../../../protocol/message/record-scan.ts'
 import { readFrom } from '../records/stored-records.ts'
+import type { Receipt } from '../types/other-groups.ts'
 import { readCopyMark } from './copy-mark.ts'
 import type { GroupParts } from './group-parts.ts'
 

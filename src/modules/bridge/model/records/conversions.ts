@@ -1,12 +1,12 @@
 // A message changes its format when it crosses, so sessions have only their own, and no other queue has that (docs/mqtt/topics.md).
 
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { ConvertedMessage } from '../../../amqp/model/formats/converted-message.ts'
 import { FittingHeaders, isShort } from '../../../amqp/model/formats/host-head.ts'
 import type { MessageFormats } from '../../../amqp/model/message-formats.ts'
 import { TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
 import { DEFAULT_FORMAT, type MessageProperties } from '../../../amqp/model/types/message-format.ts'
 import { NO_FIELDS, textOf } from '../../../amqp/model/types/table.ts'
-import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { keyOfName, nameOfKey, type Origin } from '../../../mqtt/model/types/foreign.ts'
 import { SESSION_FORMAT } from '../../../mqtt/model/types/names.ts'
 import type { Qos } from '../../../mqtt/model/types/options.ts'

@@ -5,11 +5,11 @@
 //     length, properties
 //     the part of the record's body that precedes the message's
 import { MqError } from '../../../../base/errors.ts'
-import { type RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { Packer, Unpacker } from '../../../../broker/queues/model/packing.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { MessageContent } from '../../../../broker/send/record-sender.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import { type RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 import { contentIn, readFrom } from './stored-records.ts'
 

@@ -1,13 +1,13 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Feature } from '../../../../base/release.ts'
-import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
-import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { Queue, QueueShape } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { SHELF_OWNER } from '../../../../broker/queues/model/queue-owner.ts'
 import { idsOf } from '../../../../broker/queues/model/runs.ts'
 import type { MessageContent } from '../../../../broker/send/record-sender.ts'
+import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 import { type HeldRecord, packHeld, storedCountOf, unpackHeld } from './held-record.ts'
 
@@ -158,7 +158,7 @@ export class HeldRecords {
   #write(line: Line): void {
     const { queueId, records, topic } = line
     // they were accepted, so a disk that has become full since then takes them too
-    this.#parts.store.passDue('routing', () => {
+    this.#parts.store.withPriority('routing', () => {
       for (
         line.writtenCount ??= 0;
         line.writtenCount < records.length && !topic.isDeleted;

@@ -1,10 +1,10 @@
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { MessageContent } from '../../../../broker/send/record-sender.ts'
 import { RecordWalk } from '../../../../protocol/batch/record-walk.ts'
 import { StoredForm } from '../../../../protocol/batch/stored-form.ts'
 import { putVarint } from '../../../../protocol/bytes/varint.ts'
-import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type { MessageContent } from '../../../../broker/send/record-sender.ts'
-import { ORIGIN_HEADER, originOf, ROUTED_EVERYWHERE, ROUTED_MARK } from './message-origin.ts'
 import type { RecordHeaders } from '../../../amqp/model/formats/record-headers.ts'
+import { ORIGIN_HEADER, originOf, ROUTED_EVERYWHERE, ROUTED_MARK } from './message-origin.ts'
 
 const VARINT_BYTES_MAX = 5
 

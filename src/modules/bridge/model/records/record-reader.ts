@@ -1,18 +1,18 @@
 import { isUtf8 } from 'node:buffer'
 import { MqError } from '../../../../base/errors.ts'
+import { unpackMessage } from '../../../../broker/queues/journal/message-record.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { RecordContent } from '../../../../protocol/batch/record-content.ts'
 import { VarintReader } from '../../../../protocol/bytes/varint.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { RecordExtras } from '../../../../protocol/message/record-extras.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { FittingHeaders, isShort } from '../../../amqp/model/formats/host-head.ts'
+import { KEY_HEADER, SHARED_PROPERTIES } from '../../../amqp/model/formats/record-headers.ts'
 import type { MessageFormats } from '../../../amqp/model/message-formats.ts'
 import type { HeaderValue, MessageProperties } from '../../../amqp/model/types/message-format.ts'
 import { CONVERTED_HEADERS_MAX, DEFAULT_FORMAT } from '../../../amqp/model/types/message-format.ts'
-import { unpackMessage } from '../../../../broker/queues/journal/message-record.ts'
-import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { ORIGIN_HEADER, ROUTED_MARK } from './message-origin.ts'
-import { KEY_HEADER, SHARED_PROPERTIES } from '../../../amqp/model/formats/record-headers.ts'
 
 const ID_NAMES = [PropertyName.UNIQ_KEY]
 const PERSISTENT = 2

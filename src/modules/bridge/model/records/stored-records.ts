@@ -1,8 +1,9 @@
 // Reads records as their topics have them, to copy or to recognize them.
-import { crcPropertyAt } from '../../../../protocol/message/record-draft.ts'
-import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
+
 import type { MessageContent } from '../../../../broker/send/record-sender.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import { crcPropertyAt } from '../../../../protocol/message/record-draft.ts'
+import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 
 /** Reads the next records of a queue into a buffer of their own. */

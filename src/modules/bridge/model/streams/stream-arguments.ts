@@ -1,6 +1,6 @@
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import { unmet } from '../../../amqp/model/types/host-error.ts'
 import { isList, type Table, Timestamp, textOf, type Value } from '../../../amqp/model/types/table.ts'
-import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import type { Limits } from '../topics/host-topics.ts'
 import type { TailStart } from '../topics/topic-tail.ts'
 

@@ -1,4 +1,6 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
+import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import {
   HOST_TOPIC_PREFIX,
   isHostTopic,
@@ -8,8 +10,6 @@ import {
 import { Permission } from '../../../../protocol/model/permission.ts'
 import { RETENTION_MS } from '../../../../protocol/model/reserve-time.ts'
 import { DEFAULT_HOST } from '../../../amqp/model/types/definitions.ts'
-import { idFrom } from '../../../../broker/tables/metadata/topic-ids.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 
 export const DUE_PREFIX = `${HOST_TOPIC_PREFIX}due_`

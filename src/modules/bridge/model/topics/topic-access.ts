@@ -1,12 +1,12 @@
-import { groupOfTopic, PUBLIC_STREAM_PREFIX } from '../../../../protocol/model/names.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { QueueWatches } from '../../../../broker/topics/view/queue-watches.ts'
-import type { BridgeParts, TopicSpread } from '../types/bridge-parts.ts'
-import type { Destination, OtherGroups } from '../types/other-groups.ts'
+import { isOrdinaryTopic } from '../../../../protocol/model/names.ts'
 import { HeldRecords } from '../records/held-records.ts'
 import { ROUTED_EVERYWHERE, routedAt } from '../records/message-origin.ts'
 import { RecordReader } from '../records/record-reader.ts'
 import { RecordWriter } from '../records/record-writer.ts'
+import type { BridgeParts, TopicSpread } from '../types/bridge-parts.ts'
+import type { Destination, OtherGroups } from '../types/other-groups.ts'
 import { HostTopics } from './host-topics.ts'
 
 /** What streams, feeds and delays share. A broker that uses none of them creates no buffers. */
@@ -32,8 +32,7 @@ export class TopicAccess {
   /** Finds a topic that messages may cross to and from. Those of the broker, of groups and of streams have other permissions. */
   ordinary(name: string): Topic | undefined {
     const topic = this.parts.topics.get(name)
-    if (!topic || topic.isSystem || name.startsWith(PUBLIC_STREAM_PREFIX)) return undefined
-    return groupOfTopic(name) === undefined ? topic : undefined
+    return topic && isOrdinaryTopic(topic) ? topic : undefined
   }
 
   /** Like `ordinary`, for the topics of all groups. */

@@ -1,10 +1,10 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import type { QueueFollower } from '../../../../broker/topics/view/queue-watches.ts'
 import { RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
 import { isReadable } from '../../../../protocol/model/permission.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { QueueFollower } from '../../../../broker/topics/view/queue-watches.ts'
-import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
 import type { BridgeParts } from '../types/bridge-parts.ts'
 import type { TopicAccess } from './topic-access.ts'
 

@@ -1,6 +1,10 @@
 import { groupedBy } from '../../../../base/lists.ts'
 import { type ClientRate, withClientRate } from '../../../../broker/tables/quotas/client-rates.ts'
-import { featureOfQuotas, parseQuotaRules, type QuotaDirection } from '../../../../broker/tables/quotas/quota-rules.ts'
+import {
+  featureOfQuotas,
+  parseQuotaRules,
+  type QuotaDirection,
+} from '../../../../broker/tables/quotas/quota-rules.ts'
 import { changeQuotas, QUOTAS_SETTING } from '../../../contract/quota-change.ts'
 import { configText } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'

@@ -2,6 +2,7 @@ import { MqError } from '../../../../base/errors.ts'
 import { groupedBy } from '../../../../base/lists.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
 import { localBytesOf } from '../../../../broker/retention/topic-sizes.ts'
+import { kafkaTopicOf } from '../../model/names.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -19,7 +20,6 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
-import { kafkaTopicOf } from '../../model/names.ts'
 import { findTopic, isTopic, isVisible } from '../partitions.ts'
 import { DESCRIBING, requireCluster, topicPartitions } from './admin-call.ts'
 
@@ -114,7 +114,7 @@ async function sizesOf(
     if (slices.isDue(STEPS_PER_READING)) await slices.pause()
     if (!broker.store.isOpen) throw new MqError('shuttingDown', 'the broker is shutting down')
     const queue = broker.store.queues.existing(topic, queueId)
-    return queue ? localBytesOf(await broker.sizes.ofQueue(queue)) : 0
+    return queue ? localBytesOf(await broker.retention.sizes.ofQueue(queue)) : 0
   }
   const sized: SizedTopic[] = []
   for (const { name: stored } of broker.topics.all().filter(isVisible)) {

@@ -1,6 +1,7 @@
 // The parts of audit entries. The results of a response are in the order of its request.
-import { ErrorCode } from '../codec/error-code.ts'
+
 import { storedGroupOf, storedTopicOf } from '../../model/names.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 
 /** A part of a call, with its outcome. */
 export interface AuditItem {

@@ -2,9 +2,9 @@ import { highestOf } from '../../../../base/lists.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { CLOSED_GROUPS } from '../../../../protocol/catalogue/drains.ts'
 import { ANNOUNCED_TOPICS, DELETED_SHARES, TOPICS } from '../../../../protocol/catalogue/topics.ts'
+import { kafkaState } from '../../model/kafka-state.ts'
 import type { KafkaCluster } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
-import { kafkaState } from '../../model/kafka-state.ts'
 
 /** Beyond this, one new epoch replaces all floors. */
 const NAMES_MAX = 10_000

@@ -5,9 +5,9 @@ import type { Broker } from '../../../../broker/broker.ts'
 import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
 import { readInteger } from '../../../../protocol/json/json-fields.ts'
 import { readKafkaNode } from '../../../../protocol/peer/kafka-nodes.ts'
-import type { GroupView } from '../kafka-parts.ts'
 import { CallCode } from '../../model/call-code.ts'
 import type { Peers } from '../../model/peers.ts'
+import type { GroupView } from '../kafka-parts.ts'
 import { LISTED_MS } from './member-nodes.ts'
 
 export const VIEW = jsonCall(

@@ -8,8 +8,8 @@ import {
   encodeGroupCall,
   groupCallHandler,
 } from '../../../../protocol/peer/group-call.ts'
-import { Refusal } from '../refusal.ts'
 import type { Peers } from '../../model/peers.ts'
+import { Refusal } from '../refusal.ts'
 
 export interface Wire extends Pick<Cluster, 'groupCallHandler'> {
   readonly groups: Pick<GroupCalls, 'invokeAtLeader'> | undefined

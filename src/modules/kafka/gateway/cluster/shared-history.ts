@@ -2,9 +2,9 @@ import { MqError, messageOf } from '../../../../base/errors.ts'
 import { historyObstacleOf } from '../../../../broker/admin/compactable.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
-import { topicOf } from '../kafka-topic.ts'
 import { CallCode } from '../../model/call-code.ts'
 import { kafkaState } from '../../model/kafka-state.ts'
+import { topicOf } from '../kafka-topic.ts'
 
 const CHECK_HISTORY = jsonCall(
   CallCode.CHECK_HISTORY,

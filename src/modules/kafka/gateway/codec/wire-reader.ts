@@ -1,5 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
 import { keptBytes } from '../../../../base/own-memory.ts'
+import { ByteReader, NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
 
 /** Each item of an array becomes an object, so a request must not have millions of them. */
 export const ITEMS_MAX = 200_000
@@ -7,32 +8,20 @@ export const ITEMS_MAX = 200_000
 /** Memory of its own costs a short field many times its size. In a request with more items, the copies share it. */
 const OWN_COPIES_MAX = 20_000
 
-const NONE = Buffer.alloc(0)
-
 /** Reads Kafka's primitive types, which are big-endian. All methods throw MqError badBody at the end of the data. */
-export class WireReader {
-  buffer: Buffer = NONE
-  at = 0
-  end = 0
+export class WireReader extends ByteReader {
   /** Whether lengths are varints, and structures end with tagged fields. */
   isFlexible = false
   #itemsLeft = 0
 
   begin(buffer: Buffer, at: number, end: number, isFlexible = false): this {
-    this.buffer = buffer
-    this.at = at
-    this.end = end
     this.isFlexible = isFlexible
     this.#itemsLeft = ITEMS_MAX
-    return this
+    return this.set(buffer, at, end)
   }
 
-  /** @returns where these bytes begin */
-  skip(bytes: number): number {
-    const { at } = this
-    if (bytes > this.end - at) throw new MqError('badBody', 'the request ends within a field')
-    this.at = at + bytes
-    return at
+  protected truncated(): MqError {
+    return new MqError('badBody', 'the request ends within a field')
   }
 
   int8(): number {
@@ -86,13 +75,13 @@ export class WireReader {
   /** Returns a view, not a copy. */
   bytes(): Buffer | null {
     const length = this.length()
-    return length < 0 ? null : this.buffer.subarray(this.skip(length), this.at)
+    return length < 0 ? null : this.slice(length)
   }
 
   copiedBytes(): Buffer | null {
     const view = this.bytes()
     if (!view) return null
-    if (view.length === 0) return NONE
+    if (view.length === 0) return NO_BYTES
     return ITEMS_MAX - this.#itemsLeft > OWN_COPIES_MAX ? Buffer.from(view) : keptBytes(view)
   }
 

@@ -1,3 +1,4 @@
+import { storedTopicOf } from '../../model/names.ts'
 import { type ClassicGroup, declaredBy } from '../groups/classic-group.ts'
 import {
   type Assigned,
@@ -21,7 +22,6 @@ import {
   type SyncRequest,
   type SyncResult,
 } from '../groups/group-requests.ts'
-import { storedTopicOf } from '../../model/names.ts'
 import { type ConsumerMember, isClassic, NEVER, type Subscription, savedMember } from './consumer-member.ts'
 import { filtered, type Partitions, partitionsFrom } from './partition-sets.ts'
 import type { ConsumerGroupOwner, Reconciler, SavedGroup } from './reconciler.ts'

@@ -1,7 +1,7 @@
+import { storedTopicOf } from '../../model/names.ts'
 import { CONSUMER } from '../groups/consumer-protocol.ts'
 import type { CoordinatedGroup } from '../groups/coordinated-group.ts'
 import type { Claim, CommitClaim, GroupError, Identity } from '../groups/group-requests.ts'
-import { storedTopicOf } from '../../model/names.ts'
 import { ClassicGuests } from './classic-guests.ts'
 import { type ConsumerMember, isClassic, NEVER, type Subscription } from './consumer-member.ts'
 import { areSame, NO_PARTITIONS, type Partitions, without } from './partition-sets.ts'

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
+import { kafkaTopicOf } from '../../model/names.ts'
 import type { Assigned } from '../groups/consumer-protocol.ts'
 import type { Departure } from '../groups/coordinated-group.ts'
 import { haveSameTopics } from '../groups/member-set.ts'
-import { kafkaTopicOf } from '../../model/names.ts'
 import type { AssignedTopic, Assignor } from './assignor.ts'
 import {
   type ConsumerMember,

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { BatchAt, BatchFlag, COMPRESSIONS } from '../../../../protocol/batch/batch-layout.ts'
-import { PRODUCE } from '../produce/produce-api.ts'
 import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
 import { fetchedBatches, fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { PRODUCE } from '../produce/produce-api.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { Fetch } from './fetch-api.ts'
 

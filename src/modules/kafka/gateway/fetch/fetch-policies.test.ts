@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { testUsers } from '../../../../access/test-kit/test-users.ts'
-import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
+import { rocketmqModel } from '../../../rocketmq/model/rocketmq-model.ts'
 import { fetchedBatches, fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { Fetch } from './fetch-api.ts'
 
 describe('the fetch of a user', () => {
@@ -14,11 +15,11 @@ describe('the fetch of a user', () => {
     await kafka.ask(SaslHandshake, { mechanism: 'PLAIN' })
     await kafka.ask(SaslAuthenticate, { authBytes: Buffer.from('\0ann\0ann') })
     const { test } = kafka
-    const topic = test.broker.retry.deadLetterTopic('g').name
+    const topic = test.broker.feature(rocketmqModel).retry.deadLetterTopic('g').name
     for (const body of ['payroll', 'orders'])
       await test.send({ topic, body, properties: { RETRY_TOPIC: body } })
     await test.send({ topic, body: 'unknown' })
-    test.broker.setQuotas('pull client:ann 1B/s')
+    test.broker.quotas.setRules('pull client:ann 1B/s')
     const response = await kafka.ask(Fetch, fetchOf('.DLQ.g', [0]))
     const [partition] = partitionsOf(response)
     assert.deepEqual(

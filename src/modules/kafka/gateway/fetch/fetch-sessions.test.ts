@@ -5,14 +5,14 @@ import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { idOf } from '../../../../broker/tables/metadata/topic-ids.ts'
 import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { TestProducers } from '../../../../broker/test-kit/test-producers.ts'
+import type { TestKafkaClient } from '../../test-kit/test-client.ts'
+import { fetchedBatches, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
+import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { encodeAssignment, encodeSubscription } from '../groups/consumer-protocol.ts'
 import { JoinGroup, SyncGroup } from '../groups/member-calls.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
-import type { TestKafkaClient } from '../../test-kit/test-client.ts'
-import { fetchedBatches, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
-import { TestKafka } from '../../test-kit/test-kafka.ts'
 import {
   FETCH_BY_ID_SINCE,
   Fetch,

@@ -7,11 +7,11 @@ import { TestProducers } from '../../../../broker/test-kit/test-producers.ts'
 import { BatchFlag } from '../../../../protocol/batch/batch-layout.ts'
 import { Permission } from '../../../../protocol/model/permission.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
+import { fetchedBatches, fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
+import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { encodeAssignment, encodeSubscription } from '../groups/consumer-protocol.ts'
 import { JoinGroup, SyncGroup } from '../groups/member-calls.ts'
-import { fetchedBatches, fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
-import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { FETCH_BY_ID_SINCE, Fetch, type FetchResponse } from './fetch-api.ts'
 import { RESPONSE_BYTES_MAX } from './gathering.ts'
 import { READ_COMMITTED } from './readable.ts'
@@ -441,7 +441,7 @@ describe('a fetch with quotas', () => {
     const kafka = await TestKafka.open(t, LARGE_FILES)
     kafka.test.topic('orders')
     kafka.test.topic('free')
-    kafka.test.broker.setQuotas('pull topic:orders 16/s')
+    kafka.test.broker.quotas.setRules('pull topic:orders 16/s')
     await fill(kafka, 0, 200, 10)
     const first = await kafka.ask(Fetch, fetchOf('orders', [0]))
     assert.deepEqual([countsOf(first), Math.round(first.throttleTimeMs / 100)], [[32], 11])
@@ -457,7 +457,7 @@ describe('a fetch with quotas', () => {
     const kafka = await TestKafka.open(t, LARGE_FILES)
     const { broker } = kafka.test
     kafka.test.topic('orders')
-    broker.setQuotas('pull group:billing 16/s')
+    broker.quotas.setRules('pull group:billing 16/s')
     await fill(kafka, 0, 100, 10)
     for (const groupId of ['audit', 'billing', 'ahead']) {
       const protocols = [{ name: 'range', metadata: encodeSubscription(['orders']) }]

@@ -1,5 +1,5 @@
-import type { QueueFollower, QueueWatches } from '../../../../broker/topics/view/queue-watches.ts'
 import type { ConsumeQueue } from '../../../../broker/topics/view/queue-view.ts'
+import type { QueueFollower, QueueWatches } from '../../../../broker/topics/view/queue-watches.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { PartitionResponse, TopicReference, WantedPartition } from './fetch-api.ts'
 import type { FetchedTopic } from './fetched-partition.ts'

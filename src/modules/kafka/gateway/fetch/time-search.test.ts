@@ -5,10 +5,10 @@ import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { TestProducers } from '../../../../broker/test-kit/test-producers.ts'
 import { sortEarly } from '../../../../broker/test-kit/test-reclaim.ts'
-import { PRODUCE } from '../produce/produce-api.ts'
 import { type BatchForm, itInBothForms } from '../../test-kit/both-forms.ts'
 import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { PRODUCE } from '../produce/produce-api.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
 
 const MIB = 1024 * 1024

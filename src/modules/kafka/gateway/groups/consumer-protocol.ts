@@ -1,9 +1,9 @@
 // What consumers put into the bytes of JoinGroup and SyncGroup. Each version only adds fields at the end.
 import { MqError } from '../../../../base/errors.ts'
+import { storedTopicOf } from '../../model/names.ts'
 import { array, bytes, int16, int32, nullable, string, struct, type Type } from '../codec/schema.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 import { WireWriter } from '../codec/wire-writer.ts'
-import { storedTopicOf } from '../../model/names.ts'
 import type { Protocol } from './group-requests.ts'
 
 /** The protocol type of consumers, also of Kafka Streams. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { FetchingGroups } from './fetching-groups.ts'
 
 const ip = '10.0.0.2'
@@ -8,7 +8,7 @@ const connect = (host = ip) => ({ remote: { host }, isClosed: false })
 
 /** Group `gN` has one member for partition 0, and offset N. `steps` counts reads of offsets and of assignments. */
 function stageOf(t: TestContext, count: number, clientIdOf: (index: number) => string = () => 'rdkafka') {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   const [topic, { offsets }, steps] = [test.topic('orders'), test.broker, { count: 0 }]
   class Counted extends Set<number> {

@@ -1,10 +1,10 @@
 import { groupAccess, topicAccess } from '../../../../auth/accesses.ts'
 import type { Action } from '../../../../auth/policy.ts'
 import { GROUP_LENGTH_MAX, isSystemGroup } from '../../../../protocol/model/names.ts'
+import { storedGroupOf } from '../../model/names.ts'
 import { AclOperation, type OperationTable, operationsIn } from '../authorized-operations.ts'
 import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
-import { storedGroupOf } from '../../model/names.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 
 /** The actions that allow to see a group or its offsets. */

@@ -1,10 +1,10 @@
 // Kafka's settings of groups (GroupConfig). The defaults are Kafka's, and the ranges include Kafka's.
 import { SHARE_GROUPS } from '../../../../base/release.ts'
 import { ConfigType } from '../../../../protocol/model/kafka-settings.ts'
+import type { GroupConfigEntry } from '../../model/stored-group-configs.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import type { GroupConfigEntry } from '../../model/stored-group-configs.ts'
 
 type Configs = ReadonlyMap<string, string>
 

@@ -1,11 +1,12 @@
 import { MqError } from '../../../../base/errors.ts'
 import { lackOfMemory } from '../../../../base/heap-budget.ts'
 import { StepRunner, type Steps } from '../../../../base/steps.ts'
+import { ensureRetryTopic } from '../../../../broker/topics/retries/retry-topic.ts'
+import { type GroupType, NEW_KAFKA_GROUP } from '../../model/kafka-groups.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
 import { Refusal } from '../refusal.ts'
-import { type GroupType, NEW_KAFKA_GROUP } from '../../model/kafka-groups.ts'
 import type { CoordinatedGroup } from './coordinated-group.ts'
 import { FetchingGroups } from './fetching-groups.ts'
 import { FIND_GROUP, hasConsumers, type Presence } from './group-presence.ts'
@@ -301,12 +302,12 @@ export class GroupCoordinator {
 
   /** @param protocolType undefined if the client only commits */
   #create(name: string, protocolType: string | undefined, type: GroupType): Denial | undefined {
-    const { groups, retry } = this.#parts.broker
+    const { groups, topics } = this.#parts.broker
     const { kafkaGroups } = this.#parts.state
     const isNew = !this.exists(name)
     try {
       // mqadmin finds a group and its broker by this topic
-      retry.retryTopic(groups.forUse(name, { expires: true }))
+      ensureRetryTopic(topics, groups.forUse(name, { expires: true }))
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       const isScarce = error.kind === 'outOfMemory'

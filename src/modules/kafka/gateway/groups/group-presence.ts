@@ -1,10 +1,10 @@
 // RocketMQ's consumers create their group only at the brokers of their topics. So a coordinator asks the others for it.
 import type { ConsumerGroup } from '../../../../broker/topics/clients/consumer-group.ts'
 import { isRetryTopic } from '../../../../protocol/model/names.ts'
+import { kafkaTopicOf } from '../../model/names.ts'
 import { array, bool, int32, string, struct, type ValueOf } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
-import { kafkaTopicOf } from '../../model/names.ts'
 import type { OwnerLinks } from './owner-links.ts'
 import { defineQuestion, NOTHING } from './owner-questions.ts'
 

@@ -5,22 +5,25 @@ import type { Principal } from '../../../../auth/authority.ts'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../../../base/steps.ts'
-import { ConsumeProgress } from '../../../rocketmq/model/admin/consume-progress.ts'
-import { OffsetReset } from '../../../rocketmq/model/admin/offset-reset.ts'
-import { RESTORED_FILE } from '../../../../broker/topics/replication/log-takeover.ts'
 import { GroupReports } from '../../../../broker/admin/reports/group-reports.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
-import { TestPops } from '../../../rocketmq/test-kit/test-pops.ts'
+import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { requireOffsetRoom } from '../../../../broker/topics/offsets/offset-room.ts'
+import { RESTORED_FILE } from '../../../../broker/topics/replication/log-takeover.ts'
 import type { GroupReport } from '../../../../protocol/body/reports.ts'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
+import { ConsumeProgress } from '../../../rocketmq/model/admin/consume-progress.ts'
+import { OffsetReset } from '../../../rocketmq/model/admin/offset-reset.ts'
+import { rocketmqModel } from '../../../rocketmq/model/rocketmq-model.ts'
+import { TestPops } from '../../../rocketmq/test-kit/test-pops.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { kafkaState } from '../../model/kafka-state.ts'
+import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { ApiVersions } from '../api-versions.ts'
 import type { RequestOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { KafkaGateway } from '../kafka-gateway.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
-import { kafkaState } from '../../model/kafka-state.ts'
-import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { assignedPartitions, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
 import { DeleteGroups, DescribeGroups, ListGroups } from './group-admin.ts'
 import { GroupLimits } from './group-coordinator.ts'
@@ -137,7 +140,7 @@ describe('groups of Kafka clients', () => {
     for (let count = 0; count < 300; count++) await set(1, 4 + (count % 2))
     await set(3000, 2)
     await clock.advance(1000)
-    assert.equal(broker.canStoreOffsets, false)
+    assert.equal(broker.metadata.hasRoom, false)
     disk.isFilledExternally = false
     const { freeBytes, totalBytes } = disk.space('/')
     disk.capacityBytes = totalBytes - freeBytes + 900 * 1024
@@ -156,9 +159,9 @@ describe('groups of Kafka clients', () => {
     disk.isFilledExternally = true
     await clock.advance(2000)
     let count = 0
-    while (count < 5000 && test.broker.canStoreOffsets)
+    while (count < 5000 && test.broker.metadata.hasRoom)
       test.broker.offsets.of(`g${count++}`, 'orders').commit(0, 1)
-    assert.throws(() => test.broker.requireOffsetRoom(), /offsets cannot be stored/)
+    assert.throws(() => requireOffsetRoom(test.broker), /offsets cannot be stored/)
     await clock.advance(10)
     const next = await TestKafka.open(t, { host: testHost(disk.copy(), new VirtualClock(clock.nowMs())) })
     assert.equal(next.test.broker.offsets.find(`g${count - 1}`, 'orders')?.get(0), 1)
@@ -394,7 +397,10 @@ describe('a group of both protocols', () => {
     const pops = new TestPops(test, { group: GROUP, topic: STORED })
     const refusal = { kind: 'noPermission', message: /has Kafka members/ }
     assert.throws(() => test.pull(GROUP, STORED, 0, 0), refusal)
-    assert.throws(() => test.broker.members.commit(1, GROUP, { topic: STORED, queueId: 0 }, 1), refusal)
+    assert.throws(
+      () => test.broker.feature(rocketmqModel).members.commit(1, GROUP, { topic: STORED, queueId: 0 }, 1),
+      refusal,
+    )
     await assert.rejects(pops.pop(), refusal)
     test.consume(GROUP, [STORED])
     assert.deepEqual(test.broker.clients.consumerGroup(GROUP)?.clientIds, [claim.memberId])
@@ -408,7 +414,7 @@ describe('a group of both protocols', () => {
     const { test } = kafka
     const { clientId } = test.consume(GROUP, [STORED], 0)
     test.pull(GROUP, STORED, 0, 0)
-    test.broker.members.commit(0, GROUP, { topic: STORED, queueId: 0 }, 4)
+    test.broker.feature(rocketmqModel).members.commit(0, GROUP, { topic: STORED, queueId: 0 }, 4)
     assert.equal(await joinError(kafka), ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
     assert.equal(await commit(kafka, OUTSIDER, 1), ErrorCode.UNKNOWN_MEMBER_ID)
     const [member] = (await kafka.ask(DescribeGroups, { groups: [groupId] })).groups[0]?.members ?? []
@@ -416,7 +422,7 @@ describe('a group of both protocols', () => {
     assert.deepEqual(assignedPartitions('consumer', member.assignment), [{ topic: TOPIC, partitions: [0] }])
     assert.equal(member.assignment.readInt32BE(member.assignment.length - 4), 0, 'length of the user data')
     assert.deepEqual((await kafka.ask(ListGroups, { states: ['empty'] })).groups, [])
-    test.broker.connectionClosed(0)
+    test.broker.lifecycle.connectionClosed(0)
     assert.deepEqual((await kafka.ask(ListGroups, { states: ['empty'] })).groups, [
       { groupId, protocolType: '', state: 'Empty', type: 'classic' },
     ])
@@ -447,7 +453,7 @@ describe('a group of both protocols', () => {
     const kafka = await open(t)
     await join(kafka)
     await kafka.close()
-    const test = BrokerFixture.open({ features: [kafkaState], host: kafka.test.host })
+    const test = ModuleFixture.open({ features: [kafkaState], host: kafka.test.host })
     assert.throws(() => test.pull(GROUP, STORED, 0, 0), /has Kafka members/)
     await test.clock.advance(10_000)
     assert.doesNotThrow(() => test.pull(GROUP, STORED, 0, 0))

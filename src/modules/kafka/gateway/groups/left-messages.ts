@@ -10,7 +10,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
  * @throws MqError storeUnreadable
  */
 export function countLeftMessages(broker: Broker, group: string): number {
-  const { offsets, pops, retryOwners, store, topics } = broker
+  const { offsets, inFlight, retryOwners, store, topics } = broker
   const consumed = offsets.topicsOf(group)
   const ofPops = consumed.flatMap((name) => retryOwners.namesOf(group, name))
   let count = 0
@@ -19,7 +19,7 @@ export function countLeftMessages(broker: Broker, group: string): number {
     if (!topic) continue
     const state = offsets.find(group, name)
     for (let queueId = 0; queueId < topic.readQueueNums; queueId++) {
-      if (state) count += pops.heldCount(state, queueId)
+      if (state) count += inFlight.heldCount(state, queueId)
       const retries = topic.isRetry && store.queues.existing(name, queueId)
       if (retries) count += lagIn(broker, state, retries)
     }

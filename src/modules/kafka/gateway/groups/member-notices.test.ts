@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { ShareGroupHeartbeat } from '../share/member-calls.ts'
 import { TestKafkaCluster } from '../../test-kit/test-kafka-cluster.ts'
+import { ShareGroupHeartbeat } from '../share/member-calls.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { RENEWAL_MS } from './member-notices.ts'
 import { OWNER_BATCH } from './owner-questions.ts'

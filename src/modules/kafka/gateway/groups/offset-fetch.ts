@@ -1,6 +1,7 @@
 import { MqError } from '../../../../base/errors.ts'
 import { sideBySide } from '../../../../base/side-by-side.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
+import { kafkaTopicOf, storedTopicOf } from '../../model/names.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { groupsWithPort } from '../cluster/entry.ts'
@@ -23,7 +24,6 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { kafkaTopicOf, storedTopicOf } from '../../model/names.ts'
 import { Refusal } from '../refusal.ts'
 import { findGroup, READS } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'

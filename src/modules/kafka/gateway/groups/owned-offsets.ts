@@ -1,7 +1,9 @@
 import { MqError } from '../../../../base/errors.ts'
 // Changes and reads offsets at the broker group that has their queues. The coordinator has checked the client.
 import { WorkSlices } from '../../../../base/work-slices.ts'
+import { ensureRetryTopic } from '../../../../broker/topics/retries/retry-topic.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
+import { exactOffsetOf } from '../../model/kafka-offsets.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
   array,
@@ -18,7 +20,6 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { type KafkaTopic, topicOf } from '../kafka-topic.ts'
 import { isVisible } from '../partitions.ts'
 import { Refusal } from '../refusal.ts'
-import { exactOffsetOf } from '../../model/kafka-offsets.ts'
 import type { OwnerLinks } from './owner-links.ts'
 import { defineQuestion, tryAgain } from './owner-questions.ts'
 
@@ -60,7 +61,7 @@ export function serveOffsets(parts: GatewayParts, owners: OwnerLinks): void {
       if (topic?.name !== each.topic) topic = meantTopic(parts, each)
       const queue = { topic: each.topic, queueId: topic?.queueOf(each.partition) ?? -1 }
       if (queue.queueId < 0) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-      if (!parts.broker.canStoreOffsets) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+      if (!parts.broker.metadata.hasRoom) return ErrorCode.COORDINATOR_NOT_AVAILABLE
       if (!hasRoom(parts, group, queue, each)) return ErrorCode.POLICY_VIOLATION
       parts.state.kafkaOffsets.commit(group, queue, each)
       parts.state.offsetReplaced(group, queue)
@@ -107,7 +108,7 @@ export function refuseRocketMqGroup({ broker }: GatewayParts, group: string): vo
 export function adoptGroup({ broker, state }: GatewayParts, group: string): void {
   if (state.kafkaGroups.knows(group) && broker.groups.get(group)) return
   // mqadmin finds the brokers of a group by this topic
-  broker.retry.retryTopic(broker.groups.forUse(group, { expires: true }))
+  ensureRetryTopic(broker.topics, broker.groups.forUse(group, { expires: true }))
   state.kafkaGroups.adopt(group)
 }
 

@@ -2,6 +2,7 @@
 
 import { MqError } from '../../../../base/errors.ts'
 import type { PeerCall } from '../../../../protocol/peer/peer-call.ts'
+import { CallCode } from '../../model/call-code.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import {
@@ -17,7 +18,6 @@ import {
   type ValueOf,
 } from '../codec/schema.ts'
 import { Refusal } from '../refusal.ts'
-import { CallCode } from '../../model/call-code.ts'
 
 /** A kind of request to an owner. A change of its layout needs a new name. */
 export interface Question<Ask, Answer> {

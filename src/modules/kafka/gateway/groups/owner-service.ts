@@ -1,9 +1,9 @@
 import { MqError } from '../../../../base/errors.ts'
+import { unhandledLoss } from '../../model/owner-losses.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
-import { unhandledLoss } from '../../model/owner-losses.ts'
 import {
   BATCH_BYTES_MAX,
   BATCH_MS_MAX,

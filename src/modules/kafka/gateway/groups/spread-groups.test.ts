@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { RESTORED_FILE } from '../../../../broker/topics/replication/log-takeover.ts'
 import { GroupReports } from '../../../../broker/admin/reports/group-reports.ts'
-import type { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { RESTORED_FILE } from '../../../../broker/topics/replication/log-takeover.ts'
 import { GROUPS } from '../../../../protocol/catalogue/groups.ts'
-import { ApiVersions } from '../api-versions.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import { Fetch } from '../fetch/fetch-api.ts'
+import type { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
 import type { TestKafka } from '../../test-kit/test-kafka.ts'
 import { TestKafkaCluster } from '../../test-kit/test-kafka-cluster.ts'
+import { ApiVersions } from '../api-versions.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { Fetch } from '../fetch/fetch-api.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { Metadata } from '../topics/metadata.ts'
 import { assignedPartitions, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
@@ -59,7 +59,7 @@ class Stage {
     return this.cluster.at(this.cluster.stateOf('a').slots.ownerOf(this.groupId))
   }
 
-  get owner(): BrokerFixture {
+  get owner(): ModuleFixture {
     return this.cluster.at('b').test
   }
 
@@ -391,7 +391,7 @@ describe('members at another coordinator', () => {
     const { groups } = await stage.coordinator.ask(DescribeGroups, { groups: [groupId] })
     const assigned = groups[0]?.members.map(({ assignment }) => assignedPartitions('consumer', assignment))
     assert.deepEqual(assigned, [[{ topic: 'T', partitions: [1] }]])
-    owner.broker.connectionClosed(0)
+    owner.broker.lifecycle.connectionClosed(0)
     assert.equal(await stage.join(), 0)
     assert.equal(cluster.stateOf('c').kafkaGroups.table.get(groupId)?.expires, undefined)
   })

@@ -1,6 +1,6 @@
+import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import { decodeValue, encodeValue } from '../codec/flexible-value.ts'
 import { array, bytes, int32, nullable, string, struct } from '../codec/schema.ts'
-import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import { subscribedTopics } from './consumer-protocol.ts'
 import type { SettledGroup } from './group-requests.ts'
 import type { StoredMembers } from './live-group.ts'

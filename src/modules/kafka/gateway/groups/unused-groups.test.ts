@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
-import { ErrorCode } from '../codec/error-code.ts'
 import { kafkaState } from '../../model/kafka-state.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { firstCodeOf } from '../../test-kit/test-transactions.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 import { OffsetCommit } from './offset-commit.ts'
 import { UNUSED_CHECK_MS } from './unused-groups.ts'
 

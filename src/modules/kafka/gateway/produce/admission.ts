@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { TopicPolicy } from '../../../../broker/retention/topic-policies.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { isWritable } from '../../../../protocol/model/permission.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'

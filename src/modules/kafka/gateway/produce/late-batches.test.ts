@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
-import { ErrorCode } from '../codec/error-code.ts'
 import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 import { PRODUCE } from './produce-api.ts'
 
 const UNCOPIED = -ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND

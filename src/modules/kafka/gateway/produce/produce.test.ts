@@ -5,11 +5,6 @@ import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { BatchAt, BatchFlag, COMPRESSIONS } from '../../../../protocol/batch/batch-layout.ts'
 import { COMPRESSION_FLAGS, compressBody } from '../../../../protocol/message/message-body.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import type { Draft } from '../codec/schema.ts'
-import { Fetch } from '../fetch/fetch-api.ts'
-import { TIME_MS_MIN } from '../records/record-time.ts'
-import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { itInBothForms } from '../../test-kit/both-forms.ts'
 import {
   batchAround,
@@ -21,6 +16,11 @@ import {
 } from '../../test-kit/test-batches.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { Draft } from '../codec/schema.ts'
+import { Fetch } from '../fetch/fetch-api.ts'
+import { TIME_MS_MIN } from '../records/record-time.ts'
+import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { PRODUCE, type ProduceRequest, type ProduceResponse } from './produce-api.ts'
 
 type Result = ProduceResponse['topics'][number]['partitions'][number]

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { TEST_START_MS } from '../../../../broker/test-kit/broker-fixture.ts'
-import { ErrorCode } from '../codec/error-code.ts'
 import { type BatchForm, itInBothForms } from '../../test-kit/both-forms.ts'
 import { batchOf } from '../../test-kit/test-batches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 import { PRODUCE } from './produce-api.ts'
 import { RECORD_ERRORS_MAX } from './sent-batch.ts'
 

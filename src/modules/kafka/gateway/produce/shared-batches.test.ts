@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestBridge } from '../../../bridge/test-kit/test-bridge.ts'
 import { RecordSender } from '../../../../broker/send/record-sender.ts'
 import { cleanLog, deleteRecords, sortEarly } from '../../../../broker/test-kit/test-reclaim.ts'
+import { TestBridge } from '../../../bridge/test-kit/test-bridge.ts'
 import { batchOf } from '../../test-kit/test-batches.ts'
 
 const BATCHES = Array.from({ length: 250 }, (_, batch) => [`body ${batch} first`, `body ${batch} second`])

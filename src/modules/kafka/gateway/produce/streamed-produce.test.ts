@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { NEW_BUFFERS } from '../../../../base/buffers.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import { REQUEST_BYTES_MAX, RequestSplitter } from '../codec/request-splitter.ts'
 import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
 import { requestFrame } from '../../test-kit/test-client.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { REQUEST_BYTES_MAX, RequestSplitter } from '../codec/request-splitter.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { PRODUCE, type ProduceResponse } from './produce-api.ts'
 

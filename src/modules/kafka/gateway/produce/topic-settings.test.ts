@@ -4,15 +4,16 @@ import { SILENT_LOG } from '../../../../base/silent-log.ts'
 import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { COPIED_FROM } from '../../../../protocol/message/message-copy.ts'
 import { SIZE_LIMIT_BYTES_MAX } from '../../../../protocol/model/body-limits.ts'
+import { rocketmqModel } from '../../../rocketmq/model/rocketmq-model.ts'
+import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
+import { fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
+import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { firstCodeOf } from '../../test-kit/test-transactions.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { kafkaDialect } from '../dialect.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
 import { cappedText } from '../min-insync.ts'
 import { logSettingNotes, unhonouredText } from '../setting-notes.ts'
-import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
-import { fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
-import { TestKafka } from '../../test-kit/test-kafka.ts'
-import { firstCodeOf } from '../../test-kit/test-transactions.ts'
 import { IncrementalAlterConfigs } from '../topics/alter-configs.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { DescribeConfigs } from '../topics/describe-configs.ts'
@@ -98,7 +99,7 @@ describe('the settings of a topic', () => {
     const [record] = fetchedRecords(partitionsOf(await kafka.ask(Fetch, fetchOf('T', [0])))[0])
     assert.ok(record?.value?.equals(value))
     await kafka.settled(
-      test.broker.retry.sendBack({
+      test.broker.feature(rocketmqModel).retry.sendBack({
         group: 'g',
         physicalOffset: 0,
         delayLevel: -1,

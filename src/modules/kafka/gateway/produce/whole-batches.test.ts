@@ -4,9 +4,6 @@ import { isPortableLz4 } from '../../../../base/host/real/lz4-frame.ts'
 import { RELEASE_0_2 } from '../../../../base/release.ts'
 import { compressed } from '../../../../protocol/batch/batch-compression.ts'
 import { BatchAt, BatchFlag, COMPRESSIONS } from '../../../../protocol/batch/batch-layout.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import { Fetch } from '../fetch/fetch-api.ts'
-import { ListOffsets, Wanted } from '../fetch/list-offsets-api.ts'
 import {
   batchAround,
   batchOf,
@@ -18,6 +15,9 @@ import {
 import { fetchedBatches, fetchedRecords, fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { Stage } from '../../test-kit/transaction-stage.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { Fetch } from '../fetch/fetch-api.ts'
+import { ListOffsets, Wanted } from '../fetch/list-offsets-api.ts'
 import { AlterConfigs } from '../topics/alter-configs.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { DeleteRecords } from '../topics/delete-records.ts'

@@ -3,8 +3,6 @@ import { describe, it, type TestContext } from 'node:test'
 import fc from 'fast-check'
 import { optionalCodec } from '../../../../base/host/real/optional-codecs.ts'
 import type { Disk } from '../../../../base/host.ts'
-import { CommittedRecords } from '../../../rocketmq/model/import/committed-records.ts'
-import { TestPops } from '../../../rocketmq/test-kit/test-pops.ts'
 import { sortEarly } from '../../../../broker/test-kit/test-reclaim.ts'
 import { COMPRESSIONS } from '../../../../protocol/batch/batch-layout.ts'
 import { messagesOf } from '../../../../protocol/batch/batch-messages.ts'
@@ -17,10 +15,13 @@ import {
 } from '../../../../protocol/message/message-codec.ts'
 import { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
-import { PRODUCE } from '../produce/produce-api.ts'
+import { CommittedRecords } from '../../../rocketmq/model/import/committed-records.ts'
+import { rocketmqModel } from '../../../rocketmq/model/rocketmq-model.ts'
+import { TestPops } from '../../../rocketmq/test-kit/test-pops.ts'
 import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { Stage } from '../../test-kit/transaction-stage.ts'
+import { PRODUCE } from '../produce/produce-api.ts'
 
 const MIB = 1024 * 1024
 const store = {
@@ -80,7 +81,8 @@ async function read(
   countMax: number,
   [type, text] = ['TAG', '*'],
 ): Promise<MessageExt[]> {
-  const { filters, views } = kafka.test.broker
+  const { views } = kafka.test.broker
+  const { filters } = kafka.test.broker.feature(rocketmqModel)
   const view = views.at({ topic, queueId: 0 }) ?? assert.fail()
   await kafka.settled(view.whenReady())
   const filter = filters.ofRequest(type, text)
@@ -267,10 +269,10 @@ describe('the messages of whole batches', () => {
     const { broker } = kafka.test
     for (const group of 'abcd') {
       const { request } = new TestPops(kafka.test, { group, topic: 'wide', countMax: 1 })
-      const pop = broker.pops.popper.begin(request)
-      if (broker.pops.pop(pop, () => undefined).count > 0) continue
+      const pop = broker.feature(rocketmqModel).pops.popper.begin(request)
+      if (broker.feature(rocketmqModel).pops.pop(pop, () => undefined).count > 0) continue
       await kafka.settled(broker.store.reader.load())
-      assert.equal(broker.pops.pop(pop, () => undefined).count, 1)
+      assert.equal(broker.feature(rocketmqModel).pops.pop(pop, () => undefined).count, 1)
     }
   })
 
@@ -345,7 +347,8 @@ describe('the messages of whole batches', () => {
 
   it('are copied without a trace of their batch, as is a forged record with its flag', async (t) => {
     const kafka = await opened(t)
-    const { retry, store } = kafka.test.broker
+    const { store } = kafka.test.broker
+    const { retry } = kafka.test.broker.feature(rocketmqModel)
     await send(kafka, 'whole', batchOf(['a', { key: 'k', value: 'b' }], { producerId: 1 }))
     const [, inner = assert.fail()] = await read(kafka, 'whole', 32)
     const forged = { ...inner, commitLogOffset: store.log.end + 88, sysFlag: MessageSysFlag.INNER_BATCH }

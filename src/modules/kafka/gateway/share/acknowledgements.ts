@@ -64,7 +64,7 @@ function settle(
   const errorCode = ErrorCode.INVALID_RECORD_STATE
   if (verdicts.renewed.length > 0 && !groupSettingsOf(parts, session.group).mayRenew)
     return { errorCode, errorMessage: 'the group may not renew locks (share.renew.acknowledge.enable)' }
-  if (verdicts.finished.length + verdicts.released.length > 0 && !parts.broker.canStoreOffsets)
+  if (verdicts.finished.length + verdicts.released.length > 0 && !parts.broker.metadata.hasRoom)
     return {
       errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE,
       errorMessage: 'the disk has no space for acknowledgements',

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { ErrorCode } from '../codec/error-code.ts'
-import { PRODUCE } from '../produce/produce-api.ts'
 import { type BatchForm, itInBothForms } from '../../test-kit/both-forms.ts'
 import { batchOf, produceOf } from '../../test-kit/test-batches.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { acquiredIn, configureShare, SHARE_GROUP, TestSharer } from '../../test-kit/test-sharer.ts'
 import { TestProducer } from '../../test-kit/test-transactions.ts'
 import { Stage } from '../../test-kit/transaction-stage.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { PRODUCE } from '../produce/produce-api.ts'
 import { CreateTopics } from '../topics/create-topics.ts'
 import { DeleteRecords } from '../topics/delete-records.ts'
 import { DeleteTopics } from '../topics/delete-topics.ts'
@@ -75,7 +75,7 @@ describe('a share fetch', () => {
     const [kafka, ann] = await opened(t, 'whole')
     await produce(kafka, 3)
     await ann.fetch()
-    const full = t.mock.getter(kafka.test.broker, 'canStoreOffsets', () => false)
+    const full = t.mock.getter(kafka.test.broker.metadata, 'hasRoom', () => false)
     assert.deepEqual([await ann.ack(0, 2, ACCEPT), offsetOf(kafka)], [ErrorCode.COORDINATOR_NOT_AVAILABLE, 0])
     full.mock.restore()
     assert.deepEqual([await ann.ack(0, 2, ACCEPT), offsetOf(kafka)], [NONE, 3])
@@ -209,7 +209,7 @@ describe('a share fetch', () => {
     await kafka.test.clock.advance(100)
     await produce(kafka, 100)
     assert.equal(acquiredIn(await kafka.settled(waiting)), '1-199x1')
-    kafka.test.broker.setQuotas(`pull group:${SHARE_GROUP} 16/s`)
+    kafka.test.broker.quotas.setRules(`pull group:${SHARE_GROUP} 16/s`)
     await produce(kafka, 100)
     assert.deepEqual(
       [await ann.fetch(), await ann.fetch(), await ann.fetch({ maxWaitMs: 60_000 })],
@@ -247,7 +247,7 @@ describe('a share group after a crash', () => {
       await produce(stage.kafka, 3)
       await ann.fetch()
       assert.equal(await ann.ack(first, 12, ACCEPT), NONE)
-      await stage.kafka.settled(stage.kafka.test.broker.syncAllTables(1000))
+      await stage.kafka.settled(stage.kafka.test.broker.lifecycle.syncAllTables(1000))
       await stage.restart('lost')
       const end = stage.kafka.test.broker.queries.max({ topic: 'in', queueId: 0 })
       await produce(stage.kafka, 4)

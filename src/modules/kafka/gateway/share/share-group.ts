@@ -1,4 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
+import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
+import { kafkaTopicOf } from '../../model/names.ts'
 import { array, nullable, string, struct, type ValueOf } from '../codec/schema.ts'
 import type { CoordinatedGroup, Departure, GroupMember } from '../groups/coordinated-group.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
@@ -6,9 +8,7 @@ import type { GroupError } from '../groups/group-requests.ts'
 import type { GroupKind, LiveGroup } from '../groups/live-group.ts'
 import { MemberRecords } from '../groups/member-records.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
-import { kafkaTopicOf } from '../../model/names.ts'
 import { findTopic, isTopic } from '../partitions.ts'
-import type { StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import { sharedPartitions } from './share-assignor.ts'
 
 const MEMBER_BYTES = 512

@@ -1,8 +1,8 @@
 import type { GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { ConsumeQueue } from '../../../../broker/topics/view/queue-view.ts'
+import type { ShareProgress } from '../../model/share-states.ts'
 import { groupSettingsOf } from '../groups/group-configs.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import type { ShareProgress } from '../../model/share-states.ts'
 import { ShareCursor, type Verdicts } from './share-cursor.ts'
 
 /** The cursor of a share group in a queue. It keeps the group's offset at the first unfinished record. */

@@ -54,7 +54,7 @@ export class SharePartitions {
     const states = broker.offsets.topicsOf(group).map((topic) => broker.offsets.of(group, topic))
     const counts = new Map(states.map((each) => [each, each.startCount]))
     const partitions = states.flatMap((each) => [...(this.#loaded.get(each)?.values() ?? [])])
-    if (!(await broker.syncAllTables(withinMs))) return false
+    if (!(await broker.lifecycle.syncAllTables(withinMs))) return false
     for (const [state, count] of counts) this.#storedStarts.set(state, count)
     for (const each of partitions) each.isStored = true
     return true

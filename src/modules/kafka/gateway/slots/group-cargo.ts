@@ -1,13 +1,14 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { CONSUMER_PROTOCOL, SHARE_GROUPS } from '../../../../base/release.ts'
 import type { Scope } from '../../../../base/scope.ts'
+import { ensureRetryTopic } from '../../../../broker/topics/retries/retry-topic.ts'
 import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
-import type { LeaderParts } from '../kafka-parts.ts'
 import { CallCode } from '../../model/call-code.ts'
 import { NEW_KAFKA_GROUP, readKafkaGroup, type StoredKafkaGroup } from '../../model/kafka-groups.ts'
 import { unhandledLoss } from '../../model/owner-losses.ts'
 import type { SlotCargo } from '../../model/slot-cargo.ts'
+import type { LeaderParts } from '../kafka-parts.ts'
 
 /** The slots are sealed meanwhile. */
 const CHECK_MS = 2000
@@ -75,7 +76,7 @@ function store({ broker, log, state }: LeaderParts, group: string, stored: Store
   if (stored.type === 'share') broker.store.features.use(SHARE_GROUPS)
   table.set(group, stored)
   try {
-    broker.retry.retryTopic(broker.groups.forUse(group, { expires: true }))
+    ensureRetryTopic(broker.topics, broker.groups.forUse(group, { expires: true }))
   } catch (error) {
     // one group must not hold up the others
     if (!(error instanceof MqError)) throw error

@@ -1,11 +1,11 @@
 import { MqError } from '../../../../base/errors.ts'
 import { groupedBy } from '../../../../base/lists.ts'
 import type { Scope } from '../../../../base/scope.ts'
-import { DurableCopy } from '../../../../broker/tables/catalogue/durable-copy.ts'
 import { shuttingDown } from '../../../../broker/shutting-down.ts'
+import { DurableCopy } from '../../../../broker/tables/catalogue/durable-copy.ts'
 import { slotOf } from '../../../../protocol/catalogue/slots.ts'
-import type { LeaderParts } from '../kafka-parts.ts'
 import type { IdFilter } from '../../model/slot-cargo.ts'
+import type { LeaderParts } from '../kafka-parts.ts'
 import { whenDurable } from '../transactions/branches/durable.ts'
 import type { CargoPage } from './cargo-call.ts'
 
@@ -51,7 +51,7 @@ export class SlotStore {
   async sync(): Promise<void> {
     const { broker } = this.#parts
     if (this.#scope.isClosed) throw shuttingDown()
-    const [isSynced] = await Promise.all([broker.syncTables(SYNC_MS_MAX), this.#copy.confirmed()])
+    const [isSynced] = await Promise.all([broker.lifecycle.syncTables(SYNC_MS_MAX), this.#copy.confirmed()])
     if (!isSynced) throw new MqError('timeout', `${broker.catalogue.group} could not sync its tables`)
     await whenDurable(broker)
   }

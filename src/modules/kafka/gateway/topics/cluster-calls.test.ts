@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { RELEASE_0_2 } from '../../../../base/release.ts'
-import { BrokerFixture, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
-import { ErrorCode } from '../codec/error-code.ts'
+import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { kafkaState } from '../../model/kafka-state.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 import { DescribeCluster } from './cluster-calls.ts'
 import { CreateTopics } from './create-topics.ts'
 import { DescribeConfigs, ResourceType } from './describe-configs.ts'
@@ -29,7 +30,7 @@ describe('the cluster id', () => {
   })
 
   it('is random if the port opens after the feature level has changed', async (t) => {
-    const first = BrokerFixture.open({ features: [kafkaState] })
+    const first = ModuleFixture.open({ features: [kafkaState] })
     first.broker.store.features.admit(RELEASE_0_2)
     first.broker.store.features.upgrade(4)
     await first.close()
@@ -38,7 +39,7 @@ describe('the cluster id', () => {
 
   it('of an older cluster survives the upgrade', async (t) => {
     const host = testHost()
-    await BrokerFixture.open({ host: { ...host, release: RELEASE_0_2 } }).close()
+    await ModuleFixture.open({ host: { ...host, release: RELEASE_0_2 } }).close()
     for (let start = 0; start < 2; start++) {
       const kafka = await TestKafka.open(t, { host })
       assert.equal(await idAt(kafka), 'TestCluster-broker-a')

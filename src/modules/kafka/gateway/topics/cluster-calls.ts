@@ -1,5 +1,6 @@
 import { groupAccess } from '../../../../auth/accesses.ts'
 import type { KafkaNode } from '../../../../protocol/model/kafka-nodes.ts'
+import { storedGroupOf } from '../../model/names.ts'
 import { authorizedOperations, clusterOperationsOf } from '../authorized-operations.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
@@ -19,7 +20,6 @@ import {
   withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts, GroupView, KafkaCluster } from '../kafka-parts.ts'
-import { storedGroupOf } from '../../model/names.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
 import type { StuckProducers } from '../transactions/stuck-producers.ts'
 import { clusterIdOf } from './cluster-id.ts'

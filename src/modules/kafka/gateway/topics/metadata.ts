@@ -1,11 +1,12 @@
 import type { Action } from '../../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import { TopicPending } from '../../../../broker/tables/metadata/topic-pending.ts'
 import { firstSettingsOf } from '../../../../broker/retention/record-time-setting.ts'
+import { TopicPending } from '../../../../broker/tables/metadata/topic-pending.ts'
 import { pinOf } from '../../../../protocol/catalogue/pins.ts'
 import type { KafkaNode } from '../../../../protocol/model/kafka-nodes.ts'
 import { isRetryTopic } from '../../../../protocol/model/names.ts'
+import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../../model/names.ts'
 import {
   AclOperation,
   authorizedOperations,
@@ -35,7 +36,6 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts, GroupView, KafkaCluster } from '../kafka-parts.ts'
 import { type KafkaTopic, topicNamesOf, topicOf } from '../kafka-topic.ts'
-import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../../model/names.ts'
 import { findTopic, isTopic, isVisible } from '../partitions.ts'
 import { indexingIds, nameWithId, topicIdOf } from '../topic-ids.ts'
 import { controllerIdOf, leaderIdOf, nodeFor, replicaIdsOf } from './cluster-calls.ts'

@@ -1,6 +1,5 @@
 import { MqError } from '../../../../base/errors.ts'
 import { checkRecordTime, isByRecordTime } from '../../../../broker/retention/record-time-setting.ts'
-import { KAFKA_EFFECTS, kafkaNoteOf } from '../kafka-setting-effects.ts'
 import {
   checkedKafkaSetting,
   checkWithoutBucket,
@@ -11,6 +10,7 @@ import { LOCAL_MARK, REMOTE_STORAGE } from '../../../../protocol/model/remote-st
 import { BY_RECORD_TIME } from '../../../../protocol/model/reserve-time.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { KAFKA_EFFECTS, kafkaNoteOf } from '../kafka-setting-effects.ts'
 import type { KafkaTopic } from '../kafka-topic.ts'
 import { Refusal } from '../refusal.ts'
 import { sizeCeilingOf } from '../size-ceiling.ts'

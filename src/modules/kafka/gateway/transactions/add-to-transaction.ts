@@ -1,4 +1,5 @@
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
+import type { TransactionState } from '../../model/transaction-state.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
@@ -7,7 +8,6 @@ import { array, type Draft, int16, int32, string, struct } from '../codec/schema
 import { requireGroup } from '../groups/group-access.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, isTopic } from '../partitions.ts'
-import type { TransactionState } from '../../model/transaction-state.ts'
 import { additionsOf, type Owned } from './branches/branch-calls.ts'
 import { type Coordinator, fencedByVersion, opened, producerFields } from './coordinator.ts'
 import type { StuckProducers } from './stuck-producers.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { ErrorCode } from '../codec/error-code.ts'
 import { fill, Stage } from '../../test-kit/transaction-stage.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 
 it('a transaction survives kill -9 without a boot id, but neither a boot nor a move to another machine', async (t) => {
   const cases = [

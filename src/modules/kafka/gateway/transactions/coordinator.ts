@@ -2,19 +2,19 @@ import { groupAccess } from '../../../../auth/accesses.ts'
 import type { Action } from '../../../../auth/policy.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { setNewest } from '../../../../base/newest.ts'
-import type { KafkaCaller } from '../call.ts'
-import { isStreams } from '../client-kinds.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import { int16, int64, string } from '../codec/schema.ts'
-import type { GatewayParts } from '../kafka-parts.ts'
 import { storedGroupOf } from '../../model/names.ts'
-import { errorFieldsOf, Refusal } from '../refusal.ts'
 import {
   EPOCH_MAX,
   type ProducerEpoch,
   type TransactionState,
   withOffsets,
 } from '../../model/transaction-state.ts'
+import type { KafkaCaller } from '../call.ts'
+import { isStreams } from '../client-kinds.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { int16, int64, string } from '../codec/schema.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { errorFieldsOf, Refusal } from '../refusal.ts'
 import { type Addition, type Break, isBreak } from './branches/branch-calls.ts'
 import { type Participants, participantsOf } from './branches/participants.ts'
 import { noteStep } from './branches/steps.ts'

@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import { cleanLog, sortEarly } from '../../../../broker/test-kit/test-reclaim.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../../../../protocol/model/names.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import { Fetch } from '../fetch/fetch-api.ts'
+import type { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { BranchStage } from '../../test-kit/branch-stage.ts'
 import { fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
 import { committedRecords } from '../../test-kit/test-transactions.ts'
 import { commit, fill, Stage } from '../../test-kit/transaction-stage.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { Fetch } from '../fetch/fetch-api.ts'
 
 const { NONE, PRODUCER_FENCED } = ErrorCode
 
 /** Lets a broker delete its present messages as on a full disk. */
-async function deleteForSpace(test: BrokerFixture): Promise<void> {
+async function deleteForSpace(test: ModuleFixture): Promise<void> {
   const { log, settings } = test.broker.store
   const { end, files } = log
   test.topic('junk', 1)

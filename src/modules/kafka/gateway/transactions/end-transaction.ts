@@ -1,3 +1,4 @@
+import type { TransactionState } from '../../model/transaction-state.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
@@ -5,7 +6,6 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { bool, int16, int32, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import type { TransactionState } from '../../model/transaction-state.ts'
 import { type Coordinator, fenced, fencedByVersion, producerFields } from './coordinator.ts'
 import { minCopiesOf } from './transaction-copies.ts'
 

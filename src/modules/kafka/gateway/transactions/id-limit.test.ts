@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { ErrorCode } from '../codec/error-code.ts'
 import { kafkaState } from '../../model/kafka-state.ts'
 import { TestKafka } from '../../test-kit/test-kafka.ts'
 import { TestProducer } from '../../test-kit/test-transactions.ts'
+import { ErrorCode } from '../codec/error-code.ts'
 
 const { NONE, POLICY_VIOLATION } = ErrorCode
 

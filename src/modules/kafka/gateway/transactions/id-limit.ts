@@ -1,10 +1,10 @@
 import { forEachInSteps, StepRunner, type Steps } from '../../../../base/steps.ts'
+import { ID_BYTES } from '../../model/producer-transactions.ts'
+import type { TransactionState } from '../../model/transaction-state.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { ID_BYTES } from '../../model/producer-transactions.ts'
-import type { TransactionState } from '../../model/transaction-state.ts'
 
 /** The part of the limit that one search frees. */
 const FREED_PART = 0.01

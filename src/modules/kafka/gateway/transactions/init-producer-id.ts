@@ -1,11 +1,11 @@
 import { MqError } from '../../../../base/errors.ts'
+import { EPOCH_MAX, NOTHING_OPEN, type TransactionState } from '../../model/transaction-state.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { int16, int32, int64, nullable, since, string, struct, withDefault } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
-import { EPOCH_MAX, NOTHING_OPEN, type TransactionState } from '../../model/transaction-state.ts'
 import { type Coordinator, fenced, fencedByVersion, isSame, type ProducerRequest } from './coordinator.ts'
 
 const ID_LENGTH_MAX = 1000

@@ -1,3 +1,5 @@
+import { kafkaTopicOf } from '../../model/names.ts'
+import type { TransactionState, TransactionStatus } from '../../model/transaction-state.ts'
 import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -14,8 +16,6 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { topicOf } from '../kafka-topic.ts'
-import { kafkaTopicOf } from '../../model/names.ts'
-import type { TransactionState, TransactionStatus } from '../../model/transaction-state.ts'
 import { mayUseId } from './coordinator.ts'
 
 const STATE_NAMES: Readonly<Record<TransactionStatus, string>> = {

@@ -3,12 +3,12 @@ import { describe, it } from 'node:test'
 import { runToEnd } from '../../../../base/steps.ts'
 import { ConsumeProgress } from '../../../rocketmq/model/admin/consume-progress.ts'
 import { OffsetReset } from '../../../rocketmq/model/admin/offset-reset.ts'
+import { firstCodeOf } from '../../test-kit/test-transactions.ts'
+import { commit, fill, Stage, squeeze } from '../../test-kit/transaction-stage.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { JoinGroup, LeaveGroup } from '../groups/member-calls.ts'
 import { OffsetCommit, OffsetDelete } from '../groups/offset-commit.ts'
 import { UNUSED_CHECK_MS } from '../groups/unused-groups.ts'
-import { firstCodeOf } from '../../test-kit/test-transactions.ts'
-import { commit, fill, Stage, squeeze } from '../../test-kit/transaction-stage.ts'
 
 const { NONE } = ErrorCode
 

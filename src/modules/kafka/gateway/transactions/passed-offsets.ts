@@ -1,8 +1,5 @@
 import { MqError } from '../../../../base/errors.ts'
 import { jsonCall } from '../../../../protocol/catalogue/calls.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import type { GatewayParts } from '../kafka-parts.ts'
-import { Refusal } from '../refusal.ts'
 import { CallCode } from '../../model/call-code.ts'
 import {
   type OffsetOrder,
@@ -11,6 +8,9 @@ import {
   readOrder,
   type TransactionState,
 } from '../../model/transaction-state.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { Refusal } from '../refusal.ts'
 import { additionsOf, type Owned } from './branches/branch-calls.ts'
 import type { Coordinator, ProducerRequest } from './coordinator.ts'
 

@@ -1,8 +1,8 @@
 import type { Timer } from '../../../../base/host.ts'
+import type { TransactionState } from '../../model/transaction-state.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import type { TransactionState } from '../../model/transaction-state.ts'
 
 /** A client sends its offsets at once after AddOffsetsToTxn. */
 export const OFFSETS_MS_MAX = 2000

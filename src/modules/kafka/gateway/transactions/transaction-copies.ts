@@ -1,9 +1,9 @@
 import { MqError } from '../../../../base/errors.ts'
 import { highestOf } from '../../../../base/lists.ts'
 import type { AppendOutcome } from '../../../../broker/send/message-sender.ts'
+import type { TransactionState } from '../../model/transaction-state.ts'
 import type { GatewayParts, LeaderParts } from '../kafka-parts.ts'
 import { minInsyncOf } from '../min-insync.ts'
-import type { TransactionState } from '../../model/transaction-state.ts'
 
 /** These calls have no timeout of their own. Clients repeat them. */
 const WAIT_MS_MAX = 3000

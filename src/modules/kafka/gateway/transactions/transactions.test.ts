@@ -3,12 +3,8 @@ import { describe, it } from 'node:test'
 import type { Principal } from '../../../../auth/authority.ts'
 import { readFile, replaceFileSync } from '../../../../base/atomic-file.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
-import { ApiVersions } from '../api-versions.ts'
-import { ErrorCode } from '../codec/error-code.ts'
-import { Fetch } from '../fetch/fetch-api.ts'
-import { JoinGroup, LeaveGroup, SyncGroup } from '../groups/member-calls.ts'
-import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
+import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { kafkaState } from '../../model/kafka-state.ts'
 import { EPOCH_MAX } from '../../model/transaction-state.ts'
 import { itInBothForms } from '../../test-kit/both-forms.ts'
@@ -16,6 +12,11 @@ import { BranchStage } from '../../test-kit/branch-stage.ts'
 import { fetchOf, partitionsOf } from '../../test-kit/test-fetches.ts'
 import { TestProducer } from '../../test-kit/test-transactions.ts'
 import { commit, fill, Stage, squeeze } from '../../test-kit/transaction-stage.ts'
+import { ApiVersions } from '../api-versions.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { Fetch } from '../fetch/fetch-api.ts'
+import { JoinGroup, LeaveGroup, SyncGroup } from '../groups/member-calls.ts'
+import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { FindCoordinator } from '../topics/cluster-calls.ts'
 import { AddPartitionsToTxn } from './add-to-transaction.ts'
 import { DescribeProducers } from './describe-producers.ts'
@@ -34,7 +35,7 @@ describe('Producer ids', () => {
     stage.crash('kill')
     const { host, store } = stage.options
     const early = { ...testHost(stage.disk, new VirtualClock(TEST_START_MS - HOUR_MS)), bootId: host?.bootId }
-    const test = BrokerFixture.open({ features: [kafkaState], host: early, store: store ?? {} })
+    const test = ModuleFixture.open({ features: [kafkaState], host: early, store: store ?? {} })
     assert.ok(test.broker.feature(kafkaState).producerIds.stamp() > first)
     const other = await Stage.open(t)
     await other.kafka.test.clock.advance(1)
@@ -622,7 +623,7 @@ describe('Kafka transactions after a crash', () => {
     const stage = await Stage.open(t)
     await fill(await stage.producer(), 'a', 3)
     stage.crash('kill')
-    const test = BrokerFixture.open({ ...stage.options, features: [kafkaState] })
+    const test = ModuleFixture.open({ ...stage.options, features: [kafkaState] })
     await test.send({ topic: 'out', body: 'plain' })
     assert.deepEqual(await test.bodies('out'), ['a', 'plain'])
     assert.equal(test.pull('readers', 'out', 0, 0), 0)

@@ -1,9 +1,10 @@
-import { MqError } from '../../../../base/errors.ts'
-import { decodeHostReport } from '../../../amqp/model/types/host-reports.ts'
 import type { BrokerAddress, BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
+import type { RequestId } from '../../../../admin/cluster/servers.ts'
 import { text } from '../../../../admin/option.ts'
 import { JoinedServers, oncePerCatalogue } from '../../../../admin/users/joined-servers.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 
 export const needs = 'Only TernMQ brokers from 0.12.0 on have device users.'
 
@@ -30,17 +31,17 @@ export async function changedBrokers(context: VerbContext, choice: BrokerChoice)
 /** Asks the first broker. The other options of the verb are the header fields. */
 export async function askDevices<Report>(
   context: VerbContext,
-  code: number,
+  code: RequestId,
   { broker, cluster, ...fields }: BrokerChoice & Fields,
 ): Promise<Report> {
   const { address } = (await deviceBrokers(context, { broker, cluster }))[0] as BrokerAddress
-  return decodeHostReport((await context.cluster.broker(address, code, fields)).body)
+  return decodeJsonReport((await context.cluster.broker(address, code, fields)).body)
 }
 
 /** Changes all brokers, so that none keeps a revoked password. @returns false if none had what was to be deleted */
 export async function changeDevices(
   context: VerbContext,
-  code: number,
+  code: RequestId,
   input: BrokerChoice & Fields,
 ): Promise<boolean> {
   const { broker, cluster, ...fields } = input
@@ -48,5 +49,5 @@ export async function changeDevices(
   const responses = await Promise.all(
     brokers.map(({ address }) => context.cluster.broker(address, code, fields)),
   )
-  return responses.some(({ body }) => !decodeHostReport<{ isMissing?: boolean }>(body).isMissing)
+  return responses.some(({ body }) => !decodeJsonReport<{ isMissing?: boolean }>(body).isMissing)
 }

@@ -1,16 +1,16 @@
+import { flag, text } from '../../../../admin/option.ts'
+import { counted } from '../../../../admin/output/rows.ts'
+import { type Row, table, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { runToEnd } from '../../../../base/steps.ts'
+import { decodeJsonReport } from '../../../../protocol/body/json-report.ts'
 import { rulesIn } from '../../model/devices/device-rules.ts'
 import {
   type DeviceFile,
   type DeviceFileKind,
   readingDeviceFile,
 } from '../../model/devices/mosquitto-files.ts'
-import { MqError } from '../../../../base/errors.ts'
-import { runToEnd } from '../../../../base/steps.ts'
-import { decodeHostReport } from '../../../amqp/model/types/host-reports.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { flag, text } from '../../../../admin/option.ts'
-import { counted } from '../../../../admin/output/rows.ts'
-import { type Row, table, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
+import { deviceCalls } from '../calls.ts'
 import { brokerOptions, changedBrokers, needs } from './device-calls.ts'
 
 /** A file is the body of one frame. */
@@ -47,11 +47,11 @@ export const deviceImport: Verb = verb('device', 'import', {
         const fields = { kind, prune: prune || kind === 'rules' }
         const { body } = await context.cluster.broker(
           address,
-          RequestCode.TERN_IMPORT_DEVICES,
+          deviceCalls.TERN_IMPORT_DEVICES,
           fields,
           content,
         )
-        rows.push({ broker, file: path, entries: entries.size, ...decodeHostReport<Row>(body) })
+        rows.push({ broker, file: path, entries: entries.size, ...decodeJsonReport<Row>(body) })
       }
     return { ...table(rows), failure }
   },

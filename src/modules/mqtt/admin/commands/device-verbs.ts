@@ -1,14 +1,14 @@
-import { RULE_ACCESSES } from '../../model/devices/device-rules.ts'
-import { MqError } from '../../../../base/errors.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { BrokerChoice, Fields } from '../../../../admin/cluster/cluster.ts'
 import { deletion } from '../../../../admin/deletion.ts'
-import { askDevices, brokerOptions, changeDevices, needs } from './device-calls.ts'
-import { deviceImport } from './device-import.ts'
-import { listOptions, pageTable } from '../../../amqp/admin/commands/host-rows.ts'
 import { flag, type InputOf, optionalOneOf, required, text } from '../../../../admin/option.ts'
 import { givenPassword, typedPassword } from '../../../../admin/password.ts'
 import { done, NothingDeletedError, table, type Verb, verb } from '../../../../admin/verb.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { listOptions, pageTable } from '../../../amqp/admin/commands/host-rows.ts'
+import { RULE_ACCESSES } from '../../model/devices/device-rules.ts'
+import { deviceCalls } from '../calls.ts'
+import { askDevices, brokerOptions, changeDevices, needs } from './device-calls.ts'
+import { deviceImport } from './device-import.ts'
 
 const username = required('name', 'name of the device user')
 
@@ -27,7 +27,7 @@ const users = verb('device', 'users', {
   needs,
   options: { ...listOptions, ...brokerOptions },
   run: async (context, input) =>
-    pageTable(await askDevices(context, RequestCode.TERN_LIST_DEVICE_USERS, input), input, {
+    pageTable(await askDevices(context, deviceCalls.TERN_LIST_DEVICE_USERS, input), input, {
       shown: ['username', 'rules'],
       spare: [],
     }),
@@ -48,7 +48,7 @@ const setPassword = verb('device', 'set-password', {
       (await givenPassword(context, { ...input, passwordFile })) ?? (await typedPassword(context))
     if (password === undefined)
       throw new MqError('invalidParameter', 'Missing password: give --password-file or --password.')
-    await changeDevices(context, RequestCode.TERN_SET_DEVICE_PASSWORD, { ...input, password })
+    await changeDevices(context, deviceCalls.TERN_SET_DEVICE_PASSWORD, { ...input, password })
     return done(`The password of device user ${input.username} was set.`)
   },
 })
@@ -61,7 +61,7 @@ const deleteUser = deletion('device', 'delete-user', {
   destroys: (input) => input.username,
   effect: (input) => `This deletes device user ${input.username}, and closes its connections.`,
   async run(context, input) {
-    if (await changeDevices(context, RequestCode.TERN_DELETE_DEVICE_USER, input))
+    if (await changeDevices(context, deviceCalls.TERN_DELETE_DEVICE_USER, input))
       return done(`Device user ${input.username} was deleted.`)
     throw new NothingDeletedError('notFound', `Device user ${input.username} does not exist.`)
   },
@@ -73,7 +73,7 @@ const rules = verb('device', 'rules', {
   needs,
   options: { ...listOptions, ...brokerOptions },
   run: async (context, input) =>
-    pageTable(await askDevices(context, RequestCode.TERN_LIST_DEVICE_RULES, input), input, {
+    pageTable(await askDevices(context, deviceCalls.TERN_LIST_DEVICE_RULES, input), input, {
       shown: ['clients', 'access', 'filter'],
       spare: [],
     }),
@@ -86,7 +86,7 @@ const addRule = verb('device', 'add-rule', {
   options: { ...ruleOptions, enforce: flag('confirm the first rule, which refuses all that no rule allows') },
   async run(context, input) {
     if (!input.all && /%[uc]/.test(input.filter)) context.warn('%u and %c are replaced only with --all')
-    await changeDevices(context, RequestCode.TERN_ADD_DEVICE_RULE, ruleFields(input))
+    await changeDevices(context, deviceCalls.TERN_ADD_DEVICE_RULE, ruleFields(input))
     return done('The rule was added.')
   },
 })
@@ -97,7 +97,7 @@ const deleteRule = deletion('device', 'delete-rule', {
   positional: ['access', 'filter'],
   options: ruleOptions,
   async run(context, input) {
-    if (await changeDevices(context, RequestCode.TERN_DELETE_DEVICE_RULE, ruleFields(input)))
+    if (await changeDevices(context, deviceCalls.TERN_DELETE_DEVICE_RULE, ruleFields(input)))
       return done('The rule was deleted.')
     throw new NothingDeletedError('notFound', `The rule "${input.access} ${input.filter}" does not exist.`)
   },
@@ -113,7 +113,7 @@ const test = verb('device', 'test', {
     clientId: text('id', 'its client id'),
     ...brokerOptions,
   },
-  run: async (context, input) => table(await askDevices(context, RequestCode.TERN_TEST_DEVICE, input)),
+  run: async (context, input) => table(await askDevices(context, deviceCalls.TERN_TEST_DEVICE, input)),
 })
 
 function ruleFields({ all, anonymous, ...fields }: InputOf<typeof ruleOptions>): BrokerChoice & Fields {

@@ -1,16 +1,18 @@
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { bodyBytes, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
 import { flag, integer, optionalInteger, required } from '../../../../admin/option.ts'
+import { done, record, type Verb, verb } from '../../../../admin/verb.ts'
+import { bodyBytes, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
+import { sessionCalls } from '../calls.ts'
 import { askSessions, brokerOptions, needs, topicFilter } from './session-calls.ts'
 import { tailFilter } from './tail.ts'
-import { done, record, type Verb, verb } from '../../../../admin/verb.ts'
 
 const status = verb('mqtt', 'status', {
   about: 'count sessions, retained messages, and dropped messages by reason',
   needs,
   options: brokerOptions,
+  api: { changes: false, record: 'MqttStatus' },
+  mcp: { about: 'Numbers of MQTT sessions and retained messages, and of dropped messages by reason.' },
   run: async (context, input) =>
-    record(rowOf(await askSessions(context, RequestCode.TERN_REPORT_SESSIONS, input))),
+    record(rowOf(await askSessions(context, sessionCalls.TERN_REPORT_SESSIONS, input))),
 })
 
 const tail = verb('mqtt', 'tail', {
@@ -23,6 +25,7 @@ const tail = verb('mqtt', 'tail', {
     bodyBytes,
     ...brokerOptions,
   },
+  api: { changes: false, rows: 'MqttMessage', record: 'MessageCount', isEndless: true },
   run: tailFilter,
 })
 
@@ -37,8 +40,10 @@ const send = verb('mqtt', 'send', {
     retain: flag('replace the retained message of this name'),
     ...brokerOptions,
   },
+  api: { changes: true, record: 'MqttPublish' },
+  mcp: { about: 'Publishes one MQTT message. Devices may act on it.' },
   async run(context, { body, ...fields }) {
-    const code = RequestCode.TERN_PUBLISH_TO_SESSIONS
+    const code = sessionCalls.TERN_PUBLISH_TO_SESSIONS
     const { isRouted } = await askSessions<{ isRouted: boolean }>(context, code, fields, Buffer.from(body))
     const text = isRouted || fields.retain ? 'The message was published.' : 'The message has no subscribers.'
     return done(text, { isRouted })

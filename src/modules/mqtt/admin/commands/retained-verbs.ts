@@ -1,14 +1,14 @@
-import type { HostPage } from '../../../amqp/model/types/host-reports.ts'
-import type { DeviceMessage, RetainedDeletion } from '../../model/types/admin-reports.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { deletion } from '../../../../admin/deletion.ts'
-import { bodyBytes, listOptions, pageTable } from '../../../amqp/admin/commands/host-rows.ts'
 import { text, textOr } from '../../../../admin/option.ts'
 import { counted } from '../../../../admin/output/rows.ts'
 import { unlessRefused } from '../../../../admin/reports/survey.ts'
+import { done, NothingDeletedError, type Verb, verb } from '../../../../admin/verb.ts'
+import { bodyBytes, listOptions, pageTable } from '../../../amqp/admin/commands/host-rows.ts'
+import type { HostPage } from '../../../amqp/model/types/host-reports.ts'
+import type { DeviceMessage, RetainedDeletion } from '../../model/types/admin-reports.ts'
+import { sessionCalls } from '../calls.ts'
 import { messageCells } from './message-cells.ts'
 import { askSessions, brokerOptions, needs, sessionsAddress, topicFilter } from './session-calls.ts'
-import { done, NothingDeletedError, type Verb, verb } from '../../../../admin/verb.ts'
 
 const empty = 'No retained messages were found.'
 
@@ -22,8 +22,10 @@ const tree = verb('retained', 'tree', {
     ...listOptions,
     ...brokerOptions,
   },
+  api: { changes: false, rows: 'RetainedBranch', record: 'ListSize' },
+  mcp: { about: 'One level of the names of retained MQTT messages, with their numbers.', paging: 'own' },
   run: async (context, input) =>
-    pageTable(await askSessions(context, RequestCode.TERN_LIST_RETAINED_BRANCHES, input), input, {
+    pageTable(await askSessions(context, sessionCalls.TERN_LIST_RETAINED_BRANCHES, input), input, {
       shown: ['branch', 'messages', 'bodyBytes'],
       spare: [],
     }),
@@ -40,8 +42,10 @@ const list = verb('retained', 'list', {
     bodyBytes,
     ...brokerOptions,
   },
+  api: { changes: false, rows: 'MqttMessage', record: 'ListSize' },
+  mcp: { about: 'The retained MQTT messages that match a filter.', paging: 'own' },
   async run(context, input) {
-    const page = await askSessions<HostPage<DeviceMessage>>(context, RequestCode.TERN_LIST_RETAINED, input)
+    const page = await askSessions<HostPage<DeviceMessage>>(context, sessionCalls.TERN_LIST_RETAINED, input)
     const items = page.items.map((message) => messageCells(context, message, input.bodyBytes))
     return pageTable({ ...page, items }, input, {
       shown: ['topicName', 'received', 'qos', 'body'],
@@ -58,16 +62,18 @@ const remove = deletion('retained', 'delete', {
   destroys: (input) => input.topicFilter,
   effect,
   async question(context, input) {
-    const code = RequestCode.TERN_LIST_RETAINED
+    const code = sessionCalls.TERN_LIST_RETAINED
     const found = await unlessRefused(askSessions<HostPage<never>>(context, code, { ...input, max: 0 }))
     return effect(input) + (found ? ` Messages: ${found.total}.` : '')
   },
+  api: { changes: true, record: 'DeletedItem' },
+  mcp: { about: 'Deletes the retained MQTT messages that match a filter. This cannot be undone.' },
   async run(context, input) {
     const fields = { ...input, broker: await sessionsAddress(context, input) }
     let messages = 0
     let part: RetainedDeletion
     do {
-      part = await askSessions(context, RequestCode.TERN_DELETE_RETAINED, fields)
+      part = await askSessions(context, sessionCalls.TERN_DELETE_RETAINED, fields)
       messages += part.messages
     } while (!part.isComplete && !context.signal.aborted)
     if (messages === 0)

@@ -1,5 +1,5 @@
-import { protocolCalls } from '../../../amqp/admin/commands/protocol-calls.ts'
 import { required } from '../../../../admin/option.ts'
+import { protocolCalls } from '../../../amqp/admin/commands/protocol-calls.ts'
 
 export const needs = 'Only TernMQ brokers from 0.12.0 on have MQTT sessions.'
 

@@ -1,13 +1,20 @@
-import type { HostPage, JsonTable } from '../../../amqp/model/types/host-reports.ts'
-import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { deletion } from '../../../../admin/deletion.ts'
-import { listOptions, pageTable, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
 import { oneOf, optionalOneOf, required, text } from '../../../../admin/option.ts'
 import { counted, timeCells } from '../../../../admin/output/rows.ts'
 import { unlessRefused } from '../../../../admin/reports/survey.ts'
+import {
+  done,
+  NothingDeletedError,
+  record,
+  type Verb,
+  type VerbContext,
+  verb,
+} from '../../../../admin/verb.ts'
+import { listOptions, pageTable, rowOf } from '../../../amqp/admin/commands/host-rows.ts'
+import type { HostPage, JsonTable } from '../../../amqp/model/types/host-reports.ts'
+import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
+import { sessionCalls } from '../calls.ts'
 import { askSessions, brokerOptions, needs } from './session-calls.ts'
-import { done, NothingDeletedError, record, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 
 const session = required('client-id', 'client id of the session')
 const ofSession = { needs, positional: ['session'], options: { session, ...brokerOptions } } as const
@@ -23,8 +30,13 @@ const list = verb('session', 'list', {
     ...listOptions,
     ...brokerOptions,
   },
+  api: { changes: false, rows: 'MqttSession', record: 'ListSize' },
+  mcp: {
+    about: 'MQTT sessions by client id. Sort by backlog or dropped to find devices that miss messages.',
+    paging: 'own',
+  },
   async run(context, input) {
-    const page = await askSessions<HostPage<SessionRow>>(context, RequestCode.TERN_LIST_SESSIONS, input)
+    const page = await askSessions<HostPage<SessionRow>>(context, sessionCalls.TERN_LIST_SESSIONS, input)
     return pageTable({ ...page, items: page.items.map((row) => cellsOf(context, row)) }, input, {
       shown: ['session', 'state', 'since', 'user', 'address', 'subscriptions', 'backlog', 'bytes', 'dropped'],
       spare: ['address', 'since', 'bytes', 'user'],
@@ -35,8 +47,9 @@ const list = verb('session', 'list', {
 const show = verb('session', 'show', {
   about: 'show the connection, backlog and expiry of a session',
   ...ofSession,
+  api: { changes: false, record: 'MqttSession' },
   run: async (context, input) =>
-    record(rowOf(cellsOf(context, await askSessions(context, RequestCode.TERN_GET_SESSION, input)))),
+    record(rowOf(cellsOf(context, await askSessions(context, sessionCalls.TERN_GET_SESSION, input)))),
 })
 
 const subscriptions = verb('session', 'subscriptions', {
@@ -44,8 +57,10 @@ const subscriptions = verb('session', 'subscriptions', {
   empty: 'No subscriptions were found.',
   ...ofSession,
   options: { session, ...listOptions, ...brokerOptions },
+  api: { changes: false, rows: 'MqttSubscription', record: 'ListSize' },
+  mcp: { about: 'The filters of one MQTT session.', paging: 'own' },
   run: async (context, input) =>
-    pageTable(await askSessions(context, RequestCode.TERN_LIST_SESSION_FILTERS, input), input, {
+    pageTable(await askSessions(context, sessionCalls.TERN_LIST_SESSION_FILTERS, input), input, {
       shown: ['filter', 'qos', 'isNoLocal', 'keepsRetain', 'identifier'],
       spare: ['identifier', 'keepsRetain', 'isNoLocal'],
     }),
@@ -56,8 +71,9 @@ const shared = verb('session', 'shared', {
   empty: 'No subscriptions were found.',
   needs,
   options: { ...listOptions, ...brokerOptions },
+  api: { changes: false, rows: 'SharedSubscription', record: 'ListSize' },
   run: async (context, input) =>
-    pageTable(await askSessions(context, RequestCode.TERN_LIST_SHARED_FILTERS, input), input, {
+    pageTable(await askSessions(context, sessionCalls.TERN_LIST_SHARED_FILTERS, input), input, {
       shown: ['filter', 'members', 'connected', 'backlog'],
       spare: [],
     }),
@@ -66,8 +82,10 @@ const shared = verb('session', 'shared', {
 const disconnect = verb('session', 'disconnect', {
   about: 'close the connection of an MQTT client, which can connect again',
   ...ofSession,
+  api: { changes: true, record: 'Disconnection' },
+  mcp: { about: 'Closes the connection of an MQTT client, and publishes its will.' },
   async run(context, input) {
-    const code = RequestCode.TERN_DISCONNECT_SESSION
+    const code = sessionCalls.TERN_DISCONNECT_SESSION
     const { wasConnected } = await askSessions<{ wasConnected: boolean }>(context, code, input)
     return done(`Client ${input.session} was ${wasConnected ? 'dis' : 'not '}connected.`, { wasConnected })
   },
@@ -79,14 +97,16 @@ const remove = deletion('session', 'delete', {
   destroys: (input) => input.session,
   effect,
   async question(context, input) {
-    const found = await unlessRefused(askSessions<SessionRow>(context, RequestCode.TERN_GET_SESSION, input))
+    const found = await unlessRefused(askSessions<SessionRow>(context, sessionCalls.TERN_GET_SESSION, input))
     return effect(input) + (found ? ` Subscriptions: ${found.subscriptions}. Backlog: ${found.backlog}.` : '')
   },
+  api: { changes: true, record: 'DeletedItem' },
+  mcp: { about: 'Deletes an MQTT session with its backlog. This cannot be undone.' },
   async run(context, input) {
     const title = `Session ${input.session}`
     const { messages } = await askSessions<{ messages?: number }>(
       context,
-      RequestCode.TERN_DELETE_SESSION,
+      sessionCalls.TERN_DELETE_SESSION,
       input,
     )
     if (messages === undefined) throw new NothingDeletedError('notFound', `${title} does not exist.`)

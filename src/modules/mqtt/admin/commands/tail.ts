@@ -1,11 +1,11 @@
-import { ClientError } from '../../../../client/client-error.ts'
-import type { TailPart } from '../../model/types/admin-reports.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { BrokerChoice } from '../../../../admin/cluster/cluster.ts'
 import { isOutage, WAIT_SECONDS_MAX } from '../../../../admin/cluster/failover.ts'
-import { rowOf } from '../../../amqp/admin/commands/host-rows.ts'
 import { counted } from '../../../../admin/output/rows.ts'
 import { done, type Output, pause, type VerbContext } from '../../../../admin/verb.ts'
+import { ClientError } from '../../../../client/client-error.ts'
+import { rowOf } from '../../../amqp/admin/commands/host-rows.ts'
+import type { TailPart } from '../../model/types/admin-reports.ts'
+import { sessionCalls } from '../calls.ts'
 import { messageCells } from './message-cells.ts'
 import { askSessions, sessionsAddress } from './session-calls.ts'
 
@@ -91,6 +91,6 @@ class TailReader {
     const { bodyBytes, cluster, topicFilter } = this.#input
     this.#address ??= await sessionsAddress(this.#context, { cluster, broker: this.#broker })
     const fields = { broker: this.#address, tail: this.#tail, topicFilter, bodyBytes, stop }
-    return askSessions(this.#context, RequestCode.TERN_TAIL_FILTER, fields)
+    return askSessions(this.#context, sessionCalls.TERN_TAIL_FILTER, fields)
   }
 }

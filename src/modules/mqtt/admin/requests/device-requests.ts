@@ -1,6 +1,11 @@
+import { MqError } from '../../../../base/errors.ts'
+import { wordOf } from '../../../../base/written/values.ts'
+import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
+import { hostPage } from '../../../amqp/admin/requests/host-page.ts'
+import { jsonHandlers, roleCheck } from '../../../contract/admin-handlers.ts'
+import type { AdminParts } from '../../../contract/management.ts'
 import { checkEditable, checkImport } from '../../model/devices/device-files.ts'
 import { DeviceGate } from '../../model/devices/device-gate.ts'
-import { type DeviceSettings, deviceSettingsIn } from '../../model/devices/device-settings.ts'
 import { deviceHashOf } from '../../model/devices/device-hash.ts'
 import {
   checkDeviceUser,
@@ -11,38 +16,14 @@ import {
   rulesIn,
   sectionOf,
 } from '../../model/devices/device-rules.ts'
-import {
-  DEVICE_FILES,
-  type DeviceFileKind,
-  readingDeviceFile,
-} from '../../model/devices/mosquitto-files.ts'
-import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
-import { onCluster } from '../../../../auth/requests/rights.ts'
-import { MqError } from '../../../../base/errors.ts'
-import { wordOf } from '../../../../base/written/values.ts'
+import { type DeviceSettings, deviceSettingsIn } from '../../model/devices/device-settings.ts'
 import type { DeviceTable } from '../../model/devices/device-tables.ts'
-import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
-import { roleCheck } from '../../../rocketmq/remoting/admin/role-requests.ts'
-import { hostPage } from '../../../amqp/admin/requests/host-page.ts'
-import { reportHandlers } from '../../../amqp/admin/requests/report-handlers.ts'
-import type { VisitParts } from '../../../amqp/admin/requests/visit.ts'
+import { DEVICE_FILES, type DeviceFileKind, readingDeviceFile } from '../../model/devices/mosquitto-files.ts'
+import { mqttModel } from '../../model/mqtt-model.ts'
+import { deviceCalls } from '../calls.ts'
 
-const QUERY = asQuery(onCluster('Get'))
-const CHANGE = asChange(onCluster('Update'))
-
-export const deviceRequests = {
-  TERN_LIST_DEVICE_USERS: QUERY,
-  TERN_SET_DEVICE_PASSWORD: CHANGE,
-  TERN_DELETE_DEVICE_USER: CHANGE,
-  TERN_LIST_DEVICE_RULES: QUERY,
-  TERN_ADD_DEVICE_RULE: CHANGE,
-  TERN_DELETE_DEVICE_RULE: CHANGE,
-  TERN_TEST_DEVICE: QUERY,
-  TERN_IMPORT_DEVICES: asChange(onCluster('Update'), { hasLargeBody: true }),
-} satisfies Declarations
-
-type Name = keyof typeof deviceRequests
-type Parts = Omit<VisitParts, 'senders'>
+type Name = keyof typeof deviceCalls
+type Parts = Omit<AdminParts, 'senders'>
 
 const EDITED: Readonly<Partial<Record<Name, DeviceFileKind>>> = {
   TERN_SET_DEVICE_PASSWORD: 'passwords',
@@ -54,16 +35,18 @@ const EDITED: Readonly<Partial<Record<Name, DeviceFileKind>>> = {
 const operations: Readonly<Record<Name, (request: Request, parts: Parts) => object | Promise<object>>> = {
   TERN_LIST_DEVICE_USERS: (request, { broker }) =>
     hostPage(broker, request, {
-      items: broker.devices.passwords.names(),
+      items: broker.feature(mqttModel).devices.passwords.names(),
       nameOf: (username) => username,
       isVisible: () => true,
       rowOf: (username) => ({
         username,
-        rules: rulesIn(broker.devices.rules.get(sectionOf(username))).length,
+        rules: rulesIn(broker.feature(mqttModel).devices.rules.get(sectionOf(username))).length,
       }),
     }),
 
-  async TERN_SET_DEVICE_PASSWORD(request, { broker: { devices, host } }) {
+  async TERN_SET_DEVICE_PASSWORD(request, { broker }) {
+    const { host } = broker
+    const { devices } = broker.feature(mqttModel)
     const [user, password] = [userOf(request), request.text('password')]
     if (password === '') throw new MqError('invalidParameter', 'the password is empty')
     const hash = deviceHashOf(password, host.random)
@@ -71,19 +54,21 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
     return {}
   },
 
-  async TERN_DELETE_DEVICE_USER(request, { broker: { devices } }) {
+  async TERN_DELETE_DEVICE_USER(request, { broker }) {
+    const { devices } = broker.feature(mqttModel)
     return { isMissing: !(await devices.passwords.change(userOf(request), () => undefined)) }
   },
 
   TERN_LIST_DEVICE_RULES: (request, { broker }) =>
     hostPage(broker, request, {
-      items: ruleRows(broker.devices.rules),
+      items: ruleRows(broker.feature(mqttModel).devices.rules),
       nameOf: ({ clients, filter }) => `${clients} ${filter}`,
       isVisible: () => true,
       rowOf: (row) => row,
     }),
 
-  async TERN_ADD_DEVICE_RULE(request, { broker: { devices } }) {
+  async TERN_ADD_DEVICE_RULE(request, { broker }) {
+    const { devices } = broker.feature(mqttModel)
     const { line, section } = ruleOf(request)
     if (!devices.rules.isInForce && request.optionalText('enforce') !== 'true')
       throw new MqError(
@@ -94,7 +79,8 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
     return {}
   },
 
-  async TERN_DELETE_DEVICE_RULE(request, { broker: { devices } }) {
+  async TERN_DELETE_DEVICE_RULE(request, { broker }) {
+    const { devices } = broker.feature(mqttModel)
     const { line, section } = ruleOf(request)
     const without = (text = ''): string | undefined =>
       text
@@ -112,8 +98,8 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
       request.optionalText('clientId') ?? '',
     )
     const topic = request.text('topicName')
-    const { sessions } = broker.bridge
-    const [named, target] = [sessions.topicNamedBy(topic), sessions.topicFor(topic, permit)]
+    const { crossing } = broker.feature(mqttModel).sessions
+    const [named, target] = [crossing?.topicNamedBy(topic), crossing?.topicFor(topic, permit)]
     return (['read', 'write'] as const).map((action) => {
       if (!permit.isValid) return { action, isAllowed: false, reason: 'this client cannot log in' }
       const rule = permit.ruleFor(action, topic)
@@ -127,7 +113,9 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
     })
   },
 
-  TERN_IMPORT_DEVICES(request, { broker: { devices, host }, management }) {
+  TERN_IMPORT_DEVICES(request, { broker, management }) {
+    const { host } = broker
+    const { devices } = broker.feature(mqttModel)
     const [kind, prunes] = [wordIn(request, 'kind', DEVICE_FILES), request.optionalText('prune') === 'true']
     const file = { path: kind, content: Buffer.from(request.body), kind: 'invalidParameter' } as const
     const stamp = checkImport(host.disk, settingsOf(management), kind, file.content)
@@ -142,10 +130,9 @@ const operations: Readonly<Record<Name, (request: Request, parts: Parts) => obje
   },
 }
 
-/** The requests of `ternmq device` (docs/protocol/requests.md#devices). */
 export function deviceHandlers(parts: Parts): HandlerFamily {
   const checkSender = roleCheck(({ peer }) => parts.management.config.mayChange(peer), 'devices')
-  return reportHandlers(parts.broker, deviceRequests, (name, request) => {
+  return jsonHandlers(parts.broker, deviceCalls, (name, request) => {
     checkSender(request)
     const edited = EDITED[name]
     if (edited) checkEditable(settingsOf(parts.management), edited)

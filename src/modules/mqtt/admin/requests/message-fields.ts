@@ -1,7 +1,8 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { hasMoreLevels, isShared, isValidFilter, isValidName } from '../../model/types/names.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
+import { mqttModel } from '../../model/mqtt-model.ts'
+import { hasMoreLevels, isShared, isValidFilter, isValidName } from '../../model/types/names.ts'
 
 /** What MQTT can encode. */
 const TEXT_BYTES_MAX = 65_535
@@ -24,7 +25,8 @@ export function topicNameOf(broker: Broker, request: Request): string {
   )
 }
 
-function boundedText({ sessions }: Broker, request: Request, field: string): string {
+function boundedText(broker: Broker, request: Request, field: string): string {
+  const { sessions } = broker.feature(mqttModel)
   const [text, { levelsMax }] = [request.optionalText(field) ?? '', sessions.limits]
   if (Buffer.byteLength(text) <= TEXT_BYTES_MAX && !hasMoreLevels(text, levelsMax)) return text
   throw new MqError(

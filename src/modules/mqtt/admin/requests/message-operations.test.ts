@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Request } from '../../../../protocol/frame/request.ts'
 import { DEMAND_SHIFT, ROUTED } from '../../../amqp/model/types/outcome.ts'
 import { PERMIT_ALL } from '../../model/types/permit.ts'
 import { SessionsFixture } from '../../test-kit/test-sessions.ts'
-import type { Request } from '../../../../protocol/frame/request.ts'
 import { messageOperations } from './message-operations.ts'
 import type { SessionVisit } from './session-visit.ts'
 

@@ -1,15 +1,16 @@
 import { MqError } from '../../../../base/errors.ts'
-import { DEMAND_SHIFT } from '../../../amqp/model/types/outcome.ts'
-import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { ReportSlices } from '../../../../broker/admin/reports/report-page.ts'
-import { SESSION_FORMAT } from '../../model/types/names.ts'
-import { qosOf } from '../../model/types/options.ts'
-import type { RetainedBranch } from '../../model/types/reports.ts'
-import { BROWSED_BYTES_MAX } from '../../../amqp/model/types/host-reports.ts'
-import type { DeviceMessage, RetainedDeletion } from '../../model/types/admin-reports.ts'
+import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import { countOf } from '../../../amqp/admin/requests/host-fields.ts'
 import { hostPage } from '../../../amqp/admin/requests/host-page.ts'
 import { contentOf, shownBytesOf } from '../../../amqp/admin/requests/message-content.ts'
+import { BROWSED_BYTES_MAX } from '../../../amqp/model/types/host-reports.ts'
+import { DEMAND_SHIFT } from '../../../amqp/model/types/outcome.ts'
+import { mqttModel } from '../../model/mqtt-model.ts'
+import type { DeviceMessage, RetainedDeletion } from '../../model/types/admin-reports.ts'
+import { SESSION_FORMAT } from '../../model/types/names.ts'
+import { qosOf } from '../../model/types/options.ts'
+import type { RetainedBranch } from '../../model/types/reports.ts'
 import { filterOf, topicNameOf } from './message-fields.ts'
 import type { SessionOperations, SessionVisit } from './session-visit.ts'
 
@@ -22,7 +23,7 @@ export const messageOperations: SessionOperations<Name> = {
   TERN_LIST_RETAINED_BRANCHES(request, visit) {
     // a level can be empty: the branch `/` has the message `/a`
     const parent = (request.optionalText('branch') || undefined)?.replace(/\/$/, '')
-    const branches = visit.broker.sessions.reports.branches(parent)
+    const branches = visit.broker.feature(mqttModel).sessions.reports.branches(parent)
     return hostPage(visit.broker, request, {
       items: visit.isRestricted ? readable(branches, visit) : branches,
       nameOf: ({ name }) => name,
@@ -38,7 +39,7 @@ export const messageOperations: SessionOperations<Name> = {
 
   TERN_LIST_RETAINED(request, visit) {
     const { broker } = visit
-    const [{ reports }, shownBytes] = [broker.sessions, shownBytesOf(request)]
+    const [{ reports }, shownBytes] = [broker.feature(mqttModel).sessions, shownBytesOf(request)]
     return hostPage(broker, request, {
       items: reports.retainedNames(filterOf(broker, request)),
       nameOf: (name) => name,
@@ -63,9 +64,9 @@ export const messageOperations: SessionOperations<Name> = {
     const { broker, sender } = visit
     const slices = new ReportSlices(broker)
     let [messages, kept] = [0, 0]
-    for (const name of broker.sessions.reports.retainedNames(filterOf(broker, request))) {
+    for (const name of broker.feature(mqttModel).sessions.reports.retainedNames(filterOf(broker, request))) {
       if (name !== undefined && sender.permit.mayPublish(name))
-        messages += Number(broker.sessions.deleteRetained(name))
+        messages += Number(broker.feature(mqttModel).sessions.deleteRetained(name))
       else if (name !== undefined && visit.mayRead(name)) kept++
       if (messages === DELETED_MAX) return { messages, isComplete: false }
       if (slices.isDue()) await slices.pause()
@@ -83,10 +84,10 @@ export const messageOperations: SessionOperations<Name> = {
     message.setBody(request.body)
     const qos = qosOf(countOf(request, 'qos', 2) ?? 1)
     caller.admitSend({}, 1, message.wholeBytes)
-    const result = broker.sessions.publish(message, qos, request.boolean('retain'), sender)
+    const result = broker.feature(mqttModel).sessions.publish(message, qos, request.boolean('retain'), sender)
     if (result === 'denied') throw visit.deny(`publish to '${message.key}'`)
     if (result === 'accepted' || result === 'noSubscribers') {
-      const demands = broker.sessions.outcome >> DEMAND_SHIFT
+      const demands = broker.feature(mqttModel).sessions.outcome >> DEMAND_SHIFT
       if (demands !== 0) await broker.queues.stored(demands)
       return { isRouted: result === 'accepted' }
     }
@@ -106,7 +107,7 @@ function* readable(
 ): Iterable<RetainedBranch | undefined> {
   for (const { bytes, name } of branches) {
     let count = 0
-    for (const below of visit.broker.sessions.reports.retainedNames(`${name}/#`)) {
+    for (const below of visit.broker.feature(mqttModel).sessions.reports.retainedNames(`${name}/#`)) {
       if (below !== undefined && visit.mayRead(below)) count++
       yield undefined
     }

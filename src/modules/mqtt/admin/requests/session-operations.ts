@@ -1,11 +1,12 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { NEVER_SECONDS } from '../../model/types/client.ts'
-import type { SessionReport } from '../../model/types/reports.ts'
-import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { wordOf } from '../../../amqp/admin/requests/host-fields.ts'
 import { hostPage } from '../../../amqp/admin/requests/host-page.ts'
+import { mqttModel } from '../../model/mqtt-model.ts'
+import { SESSION_ORDERS, SESSION_STATES, type SessionRow } from '../../model/types/admin-reports.ts'
+import { NEVER_SECONDS } from '../../model/types/client.ts'
+import type { SessionReport } from '../../model/types/reports.ts'
 import type { SessionOperations } from './session-visit.ts'
 
 type Name =
@@ -21,7 +22,7 @@ const FIGURES = {
 
 export const sessionOperations: SessionOperations<Name> = {
   TERN_LIST_SESSIONS(request, { broker }) {
-    const { reports } = broker.sessions
+    const { reports } = broker.feature(mqttModel).sessions
     const sort = wordOf(request, 'sort', SESSION_ORDERS) ?? 'name'
     const [state, owner] = [wordOf(request, 'state', SESSION_STATES), request.optionalText('owner')]
     return hostPage(broker, request, {
@@ -41,16 +42,21 @@ export const sessionOperations: SessionOperations<Name> = {
   TERN_GET_SESSION: (request, { broker }) => rowOf(sessionOf(broker, request)),
 
   TERN_LIST_SESSION_FILTERS: (request, { broker }) =>
-    filterPage(broker, request, broker.sessions.reports.subscriptions(sessionOf(broker, request).clientId)),
+    filterPage(
+      broker,
+      request,
+      broker.feature(mqttModel).sessions.reports.subscriptions(sessionOf(broker, request).clientId),
+    ),
 
   TERN_LIST_SHARED_FILTERS: (request, { broker }) =>
-    filterPage(broker, request, broker.sessions.reports.shares()),
+    filterPage(broker, request, broker.feature(mqttModel).sessions.reports.shares()),
 
   TERN_DISCONNECT_SESSION: (request, { broker }) => ({
-    wasConnected: broker.sessions.disconnect(sessionOf(broker, request).clientId),
+    wasConnected: broker.feature(mqttModel).sessions.disconnect(sessionOf(broker, request).clientId),
   }),
 
-  TERN_DELETE_SESSION(request, { broker: { sessions } }) {
+  TERN_DELETE_SESSION(request, { broker }) {
+    const { sessions } = broker.feature(mqttModel)
     const id = request.text('session')
     const messages = sessions.reports.session(id)?.backlog
     return sessions.delete(id) ? { messages } : {}
@@ -70,7 +76,8 @@ function filterPage(
   })
 }
 
-function sessionOf({ sessions }: Broker, request: Request): SessionReport {
+function sessionOf(broker: Broker, request: Request): SessionReport {
+  const { sessions } = broker.feature(mqttModel)
   const id = request.text('session')
   const session = sessions.reports.session(id)
   if (!session) throw new MqError('notFound', `session '${id}' does not exist`)

@@ -1,12 +1,14 @@
 import type { AccessDenied, Caller } from '../../../../access/caller.ts'
-import { DeviceGate } from '../../model/devices/device-gate.ts'
-import { deviceSettingsIn } from '../../model/devices/device-settings.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { Request } from '../../../../protocol/frame/request.ts'
+import { requireHere, requireLoaded, requirePort } from '../../../amqp/admin/requests/visit.ts'
+import type { AdminParts } from '../../../contract/management.ts'
+import { DeviceGate } from '../../model/devices/device-gate.ts'
+import { deviceSettingsIn } from '../../model/devices/device-settings.ts'
+import { mqttModel } from '../../model/mqtt-model.ts'
 import type { Sender } from '../../model/types/crossing.ts'
 import { PERMIT_ALL } from '../../model/types/permit.ts'
-import type { Request } from '../../../../protocol/frame/request.ts'
-import { requireHere, requireLoaded, requirePort, type VisitParts } from '../../../amqp/admin/requests/visit.ts'
 
 /** Each returns the body of its response. */
 export type SessionOperations<Name extends string> = Readonly<
@@ -22,10 +24,10 @@ export class SessionVisit {
   readonly caller: Caller
   readonly sender: Sender
   readonly isRestricted: boolean
-  readonly #parts: VisitParts
+  readonly #parts: AdminParts
 
   /** @throws MqError noPermission if it would bypass the logins of MQTT; busy while the sessions are loading */
-  constructor(parts: VisitParts, request: Request) {
+  constructor(parts: AdminParts, request: Request) {
     const { access, broker, management, senders } = parts
     const { config, hostAccounts: accounts } = management
     const gate = new DeviceGate({ access, accounts, broker, settings: deviceSettingsIn(config.properties()) })
@@ -41,7 +43,7 @@ export class SessionVisit {
     this.caller = caller
     this.isRestricted = access.authority !== undefined && !access.authority.principal(user)?.isSuper
     this.#parts = parts
-    if (this.isRestricted && broker.devices.passwords.get(user) !== undefined)
+    if (this.isRestricted && broker.feature(mqttModel).devices.passwords.get(user) !== undefined)
       throw caller.deny(`user '${user}' may not use the commands for MQTT: a device user has the same name`)
     const source = senders.sourceOf(request)
     const own = gate.permitOf(user, '', source)

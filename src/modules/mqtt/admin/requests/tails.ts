@@ -1,10 +1,11 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { hasRetain, qosOf } from '../../model/types/options.ts'
-import type { DeviceMessage, TailPart } from '../../model/types/admin-reports.ts'
 import type { Request } from '../../../../protocol/frame/request.ts'
 import { contentOf, shownBytesOf } from '../../../amqp/admin/requests/message-content.ts'
+import { mqttModel } from '../../model/mqtt-model.ts'
+import type { DeviceMessage, TailPart } from '../../model/types/admin-reports.ts'
+import { hasRetain, qosOf } from '../../model/types/options.ts'
 import { filterOf } from './message-fields.ts'
 import type { SessionVisit } from './session-visit.ts'
 
@@ -78,7 +79,9 @@ class Tail {
     this.id = id
     this.filter = filter
     this.visit = visit
-    this.stop = visit.broker.sessions.tail(filter, (message, note) => this.#add(message, note, shownBytes))
+    this.stop = visit.broker
+      .feature(mqttModel)
+      .sessions.tail(filter, (message, note) => this.#add(message, note, shownBytes))
   }
 
   get isAbandoned(): boolean {

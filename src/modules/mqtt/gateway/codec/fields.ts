@@ -3,46 +3,27 @@
 //     varint         seven bits per byte, the least significant first; at most four bytes
 //     binary, text   length:uint16  bytes
 import { isUtf8 } from 'node:buffer'
-import { byteAt, int32At, uint16At } from '../../../../protocol/bytes/big-endian.ts'
+import { byteAt, int32At } from '../../../../protocol/bytes/big-endian.ts'
+import { ByteReader } from '../../../../protocol/bytes/byte-reader.ts'
 import { malformed } from './mqtt-error.ts'
 
-export const NO_BYTES: Buffer = Buffer.alloc(0)
 export const UINT16_MAX = 0xffff
 
 /** Mosquitto's and Paho's clients disconnect when they get one of these, so a publisher could block them (§5.4.9). */
 const DISALLOWED = /[\p{Cc}\p{Noncharacter_Code_Point}]/u
 
 /** Reads fields from a range of a buffer. Each method throws MqttError at its end. */
-export class FieldReader {
-  buffer = NO_BYTES
-  at = 0
-  end = 0
-
+export class FieldReader extends ByteReader {
   get hasMore(): boolean {
     return this.at < this.end
   }
 
-  set(buffer = NO_BYTES, at = 0, end = buffer.length): this {
-    this.buffer = buffer
-    this.at = at
-    this.end = end
-    return this
-  }
-
-  /** @returns where the skipped bytes begin */
-  skip(bytes: number): number {
-    const { at } = this
-    if (bytes > this.end - at) throw malformed('a field is longer than its packet')
-    this.at = at + bytes
-    return at
+  protected truncated(): Error {
+    return malformed('a field is longer than its packet')
   }
 
   byte(): number {
     return byteAt(this.buffer, this.skip(1))
-  }
-
-  uint16(): number {
-    return uint16At(this.buffer, this.skip(2))
   }
 
   uint32(): number {
@@ -60,7 +41,7 @@ export class FieldReader {
 
   /** Returns a view of the buffer. */
   binary(): Buffer {
-    return this.buffer.subarray(this.skip(this.uint16()), this.at)
+    return this.slice(this.uint16())
   }
 
   text(): string {

@@ -1,9 +1,11 @@
 // MQTT 5.0 §2.2.2. The head of a stored message has those properties that subscribers get unchanged.
 //
 //     properties   length:varint  (id:byte  value)*
-import { CONVERTED_HEADERS_MAX } from '../../../amqp/model/types/message-format.ts'
+
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { type FieldReader, NO_BYTES, prefixed, uint16, varint } from './fields.ts'
+import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
+import { CONVERTED_HEADERS_MAX } from '../../../amqp/model/types/message-format.ts'
+import { type FieldReader, prefixed, uint16, varint } from './fields.ts'
 import { malformed, violation } from './mqtt-error.ts'
 
 interface Values {

@@ -2,10 +2,11 @@
 //
 //     PUBLISH   topic:text  [packetId:uint16]  properties  payload
 import { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
+import { RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
 import { SESSION_FORMAT } from '../../model/types/names.ts'
 import type { Qos } from '../../model/types/options.ts'
-import { RepeatedTexts } from '../../../../protocol/bytes/repeated-text.ts'
-import { type FieldReader, NO_BYTES } from './fields.ts'
+import type { FieldReader } from './fields.ts'
 import { malformed, violation } from './mqtt-error.ts'
 import { DUP, type Level, RETAIN } from './packets.ts'
 import { type Properties, propertiesIn } from './properties.ts'

@@ -1,17 +1,14 @@
 import type { Caller } from '../../../../access/caller.ts'
-import type { DevicePermit } from '../../model/devices/device-permit.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type {
-  CloseReason,
-  LinkFacts,
-  SessionClient,
-  SessionLink,
-} from '../../model/types/client.ts'
-import { hasRetain, identifierOf, qosOf } from '../../model/types/options.ts'
 import { DEFAULT_HOST } from '../../../../protocol/catalogue/hosts.ts'
 import { OptionalWebSocket } from '../../../../transport/websocket/optional-websocket.ts'
+import { amqpModel } from '../../../amqp/model/amqp-model.ts'
 import { SendWindow, type WindowOwner } from '../../../contract/send-window.ts'
+import type { DevicePermit } from '../../model/devices/device-permit.ts'
+import { mqttModel } from '../../model/mqtt-model.ts'
+import type { CloseReason, LinkFacts, SessionClient, SessionLink } from '../../model/types/client.ts'
+import { hasRetain, identifierOf, qosOf } from '../../model/types/options.ts'
 import { ackOf } from '../codec/acks.ts'
 import type { Connect, Version } from '../codec/connect.ts'
 import { UINT16_MAX } from '../codec/fields.ts'
@@ -54,7 +51,7 @@ export class Device implements SessionLink, WindowOwner, Version {
   /** Opens the session. @throws MqError */
   constructor(peer: MqttPeer, connect: Connect, terms: Terms, permit: DevicePermit) {
     const { broker, settings } = peer.parts
-    if (broker.hosts.isHidden(DEFAULT_HOST))
+    if (broker.feature(amqpModel).hosts.isHidden(DEFAULT_HOST))
       throw new MqError('notMaster', 'the sessions have moved to another broker group')
     const { isCleanStart, level, properties, will } = connect
     const { clientId, expirySeconds } = terms
@@ -68,7 +65,7 @@ export class Device implements SessionLink, WindowOwner, Version {
     this.receiveMax = terms.receiveMax
     this.#permit = permit
     const receiveMax = properties.receiveMaximum ?? UINT16_MAX
-    this.client = broker.sessions.connect(
+    this.client = broker.feature(mqttModel).sessions.connect(
       {
         clientId,
         user: permit.user,

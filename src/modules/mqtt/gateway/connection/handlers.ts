@@ -1,8 +1,8 @@
 import { MqError } from '../../../../base/errors.ts'
+import { CLIENT_ONLY } from '../../../contract/send-window.ts'
 import type { PublishResult } from '../../model/types/client.ts'
 import { PUBLISH_LIMITS } from '../../model/types/limits.ts'
 import { isValidFilter } from '../../model/types/names.ts'
-import { CLIENT_ONLY } from '../../../contract/send-window.ts'
 import { ackOf, readCode, readEnd } from '../codec/acks.ts'
 import type { FieldReader } from '../codec/fields.ts'
 import { FAILURE, MqttError, malformed, REASONS, violation } from '../codec/mqtt-error.ts'
@@ -83,7 +83,7 @@ function publishOrRefuse(device: Device, scan: PublishScan): void {
     const { clientId, level, parts, replies } = device
     if (!(error instanceof MqError) || error.kind !== 'messageIllegal' || (level < 5 && scan.qos > 0))
       throw error
-    parts.broker.sessions.totals.refused.invalid++
+    parts.mqtt.sessions.totals.refused.invalid++
     parts.log.warn({ clientId, reason: error.message }, 'refused a message of an MQTT client')
     const type = scan.qos === 1 ? PUBACK : PUBREC
     if (scan.qos > 0) replies.add(ackOf(type, level, scan.packetId, REASONS.implementationSpecificError))
@@ -143,7 +143,7 @@ function subscribe(device: Device, reader: FieldReader): void {
   const { client, level } = device
   const packetId = readPacketId(reader)
   const filters = readSubscribe(reader, device)
-  device.parts.broker.bridge.sessions.prepareFilters(filters.map(({ filter }) => filter))
+  device.parts.mqtt.sessions.crossing?.prepareFilters(filters.map(({ filter }) => filter))
   const codes = filters.map((options) => {
     noteEmqx(device, options.filter, '$queue/')
     const result = client.subscribe(checked(options.filter), options)

@@ -46,7 +46,7 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
     this.socket = link.connection
     this.#packets.bytesMax = CONNECT_BYTES_MAX
     this.#packets.expectsConnect = true
-    parts.broker.sessions.wheel.set(this, HANDSHAKE_MS_MAX)
+    parts.mqtt.sessions.wheel.set(this, HANDSHAKE_MS_MAX)
     this.start()
   }
 
@@ -84,7 +84,7 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
       this.#lastPacket = lastPacket(this, error, this.#phase === 'connected')
     }
     this.#leave('closing', error && isOutage(error) ? 'shutdown' : 'lost')
-    this.parts.broker.sessions.wheel.set(this, CLOSING_MS_MAX)
+    this.parts.mqtt.sessions.wheel.set(this, CLOSING_MS_MAX)
     this.#finished = super.finish()
   }
 
@@ -155,7 +155,7 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
 
   protected override closed(): void {
     this.#leave('ended', 'lost')
-    this.parts.broker.sessions.wheel.cancel(this)
+    this.parts.mqtt.sessions.wheel.cancel(this)
   }
 
   protected override handleNext(): boolean {
@@ -206,7 +206,8 @@ export class MqttConnection extends PeerConnection implements MqttPeer, Timed {
   }
 
   #checkKeepAlive(): void {
-    const { host, sessions } = this.parts.broker
+    const { host } = this.parts.broker
+    const { sessions } = this.parts.mqtt
     const seconds = this.device?.keepAliveSeconds ?? 0
     const silentMsMax = seconds * 10 * this.parts.settings.mqttKeepAlivePercent
     const nowMs = host.clock.monoMs()

@@ -1,8 +1,10 @@
-import type { DeviceGate } from '../../model/devices/device-gate.ts'
 import type { Connection, Logger, Random } from '../../../../base/host.ts'
 import type { PeerConnection } from '../../../../transport/peer-connection.ts'
+import type { AmqpModel } from '../../../amqp/model/amqp-model.ts'
 import type { GatewayContext } from '../../../contract/gateway.ts'
 import type { IgnoredLog } from '../../../contract/ignored.ts'
+import type { DeviceGate } from '../../model/devices/device-gate.ts'
+import type { MqttModel } from '../../model/mqtt-model.ts'
 import type { Reply } from '../codec/acks.ts'
 import type { FieldReader } from '../codec/fields.ts'
 import type { MqttError } from '../codec/mqtt-error.ts'
@@ -13,6 +15,8 @@ import type { MqttSettings } from '../settings.ts'
 
 /** What the connections of a gateway share. They handle one packet at a time, so that includes the codec. */
 export interface MqttParts extends Pick<GatewayContext, 'broker' | 'budget' | 'turn'> {
+  readonly amqp: AmqpModel
+  readonly mqtt: MqttModel
   readonly gate: DeviceGate
   readonly settings: MqttSettings
   readonly counters: MqttCounters

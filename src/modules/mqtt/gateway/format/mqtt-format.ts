@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
-import type { MessageProperties } from '../../../amqp/model/types/message-format.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import type { MessageProperties } from '../../../amqp/model/types/message-format.ts'
 import { isValidName, SESSION_FORMAT } from '../../model/types/names.ts'
 import { FieldReader, isAllowedText, UINT16_MAX } from '../codec/fields.ts'
 import { headWith, readProperties } from '../codec/properties.ts'

@@ -1,4 +1,5 @@
-import { NO_BYTES, prefixed, uint16 } from '../codec/fields.ts'
+import { NO_BYTES } from '../../../../protocol/bytes/byte-reader.ts'
+import { prefixed, uint16 } from '../codec/fields.ts'
 import { CONNECT, DUP, headerOf, PUBLISH, packet, RETAIN } from '../codec/packets.ts'
 import { type Properties, propertiesField } from '../codec/properties.ts'
 

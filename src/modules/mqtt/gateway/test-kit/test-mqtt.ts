@@ -1,9 +1,9 @@
 import type { TestContext } from 'node:test'
 import { fallbacksOf, TestGateway, type TestGatewayOptions } from '../../../contract/test-kit/test-gateway.ts'
 import { MqttCounters } from '../counters.ts'
+import { mqttState } from '../format/mqtt-state.ts'
 import { MqttGateway } from '../mqtt-gateway.ts'
 import { type MqttSettings, mqttSettings } from '../settings.ts'
-import { mqttState } from '../format/mqtt-state.ts'
 import type { TestConnect } from './client-packets.ts'
 import { TestMqttClient } from './test-client.ts'
 

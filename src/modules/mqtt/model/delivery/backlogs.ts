@@ -2,11 +2,11 @@ import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
 import type { QueueOwner } from '../../../../broker/queues/model/queue-owner.ts'
 import { PLAIN_RULES, type QueueRules } from '../../../../broker/queues/model/queue-rules.ts'
-import { qosOf } from '../types/options.ts'
-import type { DropReason } from '../types/reports.ts'
 import { type BaseParts, SPACES, shapeOf } from '../state/parts.ts'
 import { Session, type Subscriber } from '../state/session.ts'
 import type { SessionTable } from '../state/session-table.ts'
+import { qosOf } from '../types/options.ts'
+import type { DropReason } from '../types/reports.ts'
 
 /** A message for a longer list can be refused for a lack of memory, which would also keep it from the other subscribers. */
 const LONG_LIST_BYTES = 1024

@@ -1,6 +1,6 @@
 import { empty } from '../../../../base/empty.ts'
-import { identifierOf, merged } from '../types/options.ts'
 import type { Session } from '../state/session.ts'
+import { identifierOf, merged } from '../types/options.ts'
 
 /** For one session. A client could otherwise multiply each message by the number of its subscriptions. */
 const COPIES_MAX = 16

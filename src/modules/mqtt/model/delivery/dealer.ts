@@ -2,9 +2,13 @@ import { MqError } from '../../../../base/errors.ts'
 import type { Timed } from '../../../../base/timing-wheel.ts'
 import type { Queue } from '../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import type { Subscription as Consumption, Delivery, Receiver } from '../../../../broker/queues/model/receiver.ts'
-import { granted, qosOf } from '../types/options.ts'
+import type {
+  Subscription as Consumption,
+  Delivery,
+  Receiver,
+} from '../../../../broker/queues/model/receiver.ts'
 import type { Share, Subscription } from '../state/session.ts'
+import { granted, qosOf } from '../types/options.ts'
 import { type DeliveryParts, RETRY_MS } from './delivery-parts.ts'
 
 /** Divides the messages of a shared subscription among its connected members. */

@@ -1,7 +1,7 @@
 import { DELIVERY_BYTES } from '../../../../base/heap-budget.ts'
 import type { Delivery } from '../../../../broker/queues/model/receiver.ts'
-import type { CloseReason, SessionLink } from '../types/client.ts'
 import type { Session } from '../state/session.ts'
+import type { CloseReason, SessionLink } from '../types/client.ts'
 import type { DeliveryParts } from './delivery-parts.ts'
 
 const ID_MAX = 65_535

@@ -2,9 +2,9 @@ import { messageOf } from '../../../../base/errors.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import type { MessageLookup } from '../../../../broker/queues/journal/message-lookup.ts'
 import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { identifierOf, noteOf, qosOf } from '../types/options.ts'
 import type { Retained } from '../state/retained-table.ts'
 import type { Outlet, Session, Subscription } from '../state/session.ts'
+import { identifierOf, noteOf, qosOf } from '../types/options.ts'
 import { type DeliveryParts, RETRY_MS } from './delivery-parts.ts'
 
 /** A step is about the delivery of a small message. */

@@ -1,14 +1,16 @@
+import type { AccessControl } from '../../../../access/access-control.ts'
 import type { Principal } from '../../../../auth/authority.ts'
-import { type DeviceRule, NO_RULES, PATTERNS, rulesIn, sectionOf } from './device-rules.ts'
 import type { HostAccounts } from '../../../../auth/host-accounts.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { AccessControl } from '../../../../access/access-control.ts'
+import { mqttModel } from '../mqtt-model.ts'
+import { type DeviceRule, NO_RULES, PATTERNS, rulesIn, sectionOf } from './device-rules.ts'
 import type { DeviceSettings } from './device-settings.ts'
+import type { DeviceTables } from './device-tables.ts'
 
 export interface DeviceParts {
   readonly access: AccessControl
   readonly accounts: HostAccounts
-  readonly broker: Pick<Broker, 'devices' | 'host'>
+  readonly broker: Broker
   readonly settings: DeviceSettings
 }
 
@@ -17,25 +19,27 @@ export class DeviceAccounts {
   readonly parts: DeviceParts
   #patternText: string | undefined
   #patterns = NO_RULES
+  readonly tables: DeviceTables
 
   constructor(parts: DeviceParts) {
+    this.tables = parts.broker.feature(mqttModel).devices
     this.parts = parts
   }
 
   /** Changes with the device users and the rules. */
   get revision(): number {
-    const { passwords, rules } = this.parts.broker.devices
+    const { passwords, rules } = this.tables
     return passwords.revision + rules.revision
   }
 
   get hasUsers(): boolean {
-    const { accounts, broker, settings } = this.parts
+    const { accounts, settings } = this.parts
     if (settings.mqttPasswordFile !== '' || settings.mqttCertificateUser !== 'none') return true
-    return broker.devices.passwords.isInForce || !accounts.isOpen
+    return this.tables.passwords.isInForce || !accounts.isOpen
   }
 
   get hasRules(): boolean {
-    return this.parts.broker.devices.rules.isInForce || this.parts.settings.mqttAclFile !== ''
+    return this.tables.rules.isInForce || this.parts.settings.mqttAclFile !== ''
   }
 
   get allowsAnonymous(): boolean {
@@ -50,7 +54,7 @@ export class DeviceAccounts {
 
   /** Whether a rule depends on the name of a user. */
   get hasRulesForUsers(): boolean {
-    for (const section of this.parts.broker.devices.rules.names())
+    for (const section of this.tables.rules.names())
       if (section !== PATTERNS && section !== sectionOf('')) return true
     return this.patterns.some(({ filter }) => filter.includes('%u'))
   }
@@ -60,14 +64,14 @@ export class DeviceAccounts {
   }
 
   get patterns(): readonly DeviceRule[] {
-    const text = this.parts.broker.devices.rules.get(PATTERNS)
+    const text = this.tables.rules.get(PATTERNS)
     if (text !== this.#patternText) this.#patterns = rulesIn(text)
     this.#patternText = text
     return this.#patterns
   }
 
   hashOf(user: string): string | undefined {
-    return user === '' ? undefined : this.parts.broker.devices.passwords.get(user)
+    return user === '' ? undefined : this.tables.passwords.get(user)
   }
 
   /** Returns a user of the other protocols, unless a device user has its name. AMQP's built-in guest is none. */

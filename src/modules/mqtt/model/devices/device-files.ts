@@ -1,17 +1,14 @@
 import { createHash } from 'node:crypto'
-import {
-  DEVICE_FILES,
-  type DeviceFile,
-  type DeviceFileKind,
-  readingDeviceFile,
-} from './mosquitto-files.ts'
 import { readFile } from '../../../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../../../base/errors.ts'
 import type { Disk, Host, Logger } from '../../../../base/host.ts'
 import { runToEnd, type StepRunner } from '../../../../base/steps.ts'
 import type { WrittenFile } from '../../../../base/written/text.ts'
 import type { Broker } from '../../../../broker/broker.ts'
+import { mqttModel } from '../mqtt-model.ts'
 import type { DeviceSettings } from './device-settings.ts'
+import type { DeviceTable } from './device-tables.ts'
+import { DEVICE_FILES, type DeviceFile, type DeviceFileKind, readingDeviceFile } from './mosquitto-files.ts'
 
 const CLEARANCE_POLL_MS = 50
 const SETTING_OF = { passwords: 'mqttPasswordFile', rules: 'mqttAclFile' } as const
@@ -58,10 +55,10 @@ export class DeviceFiles {
       await Promise.all(this.#kinds.map((kind) => this.#import(broker, kind, { isReload, isReplica })))
     }
     const serving = (): void => {
-      broker.devices.startupImport = importAll(false)
+      broker.feature(mqttModel).devices.startupImport = importAll(false)
     }
     this.#reload = () => {
-      if (broker.queues.isServing) broker.devices.startupImport = importAll(true)
+      if (broker.queues.isServing) broker.feature(mqttModel).devices.startupImport = importAll(true)
       else this.#log.info({}, 'only a master or leader imports the files of MQTT; send SIGHUP there too')
     }
     broker.queues.listen({ serving })
@@ -76,7 +73,7 @@ export class DeviceFiles {
 
   async #import(broker: Broker, kind: DeviceFileKind, occasion: Occasion): Promise<void> {
     try {
-      await broker.devices.run((runner) => this.#importing(broker, runner, kind, occasion))
+      await broker.feature(mqttModel).devices.run((runner) => this.#importing(broker, runner, kind, occasion))
     } catch (error) {
       if (broker.scope.isClosed) return
       const advice = `the import of ${SETTING_OF[kind]} has failed. Repeat it with ternmq device import`
@@ -91,7 +88,8 @@ export class DeviceFiles {
     kind: DeviceFileKind,
     { isReload, isReplica }: Occasion,
   ): Promise<void> {
-    const { devices, host } = broker
+    const { host } = broker
+    const { devices } = broker.feature(mqttModel)
     const file = fileOf(this.#disk, this.#settings, kind)
     const stamp = stampOf(this.#disk, file)
     const [digest = ''] = stamp.split(' ')
@@ -120,11 +118,13 @@ export class DeviceFiles {
 
   /** @throws MqError badSetting if the operator must act */
   #mayReplace(
-    { catalogue, devices, host }: Broker,
+    broker: Broker,
     kind: DeviceFileKind,
     stamp: string,
     { isEdit, isReplica }: Record<'isEdit' | 'isReplica', boolean>,
   ): boolean {
+    const { catalogue, host } = broker
+    const { devices } = broker.feature(mqttModel)
     const path = this.#settings[SETTING_OF[kind]]
     const [digest = '', modifiedMs] = stamp.split(' ')
     const [lastDigest, lastMs, group, ...former] = devices[kind].fileStamp?.split(' ') ?? []
@@ -143,7 +143,7 @@ export class DeviceFiles {
     return false
   }
 
-  #leaveOutDeleted(users: Broker['devices']['passwords'], entries: DeviceFile['entries']): void {
+  #leaveOutDeleted(users: DeviceTable, entries: DeviceFile['entries']): void {
     const deleted = [...entries.keys()].filter((name) => users.wasDeleted(name))
     for (const name of deleted) entries.delete(name)
     if (deleted.length > 0)
@@ -180,11 +180,7 @@ export function checkImport(
   return undefined
 }
 
-async function hasDeleted(
-  users: Broker['devices']['passwords'],
-  runner: StepRunner,
-  file: WrittenFile,
-): Promise<boolean> {
+async function hasDeleted(users: DeviceTable, runner: StepRunner, file: WrittenFile): Promise<boolean> {
   const { entries } = await runner.run(readingDeviceFile('passwords', file))
   return [...entries.keys()].some((name) => users.wasDeleted(name))
 }

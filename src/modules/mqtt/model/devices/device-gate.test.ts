@@ -1,29 +1,28 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { deviceHashOf } from './device-hash.ts'
-import { NO_GRANTS } from '../../../../auth/host-grants.ts'
-import { Scope } from '../../../../base/scope.ts'
-import { Catalogue } from '../../../../broker/tables/catalogue/catalogue.ts'
-import { DeviceTables } from './device-tables.ts'
-import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
-import { messageWith } from '../../../../broker/test-kit/test-queues.ts'
 import { AccessDenied } from '../../../../access/caller.ts'
 import { testAccess } from '../../../../access/test-kit/test-access.ts'
 import { testHostAccounts, testUsers } from '../../../../access/test-kit/test-users.ts'
+import { NO_GRANTS } from '../../../../auth/host-grants.ts'
+import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { messageWith } from '../../../../broker/test-kit/test-queues.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { mqttModel } from '../mqtt-model.ts'
 import { type DeviceClaim, DeviceGate } from './device-gate.ts'
+import { deviceHashOf } from './device-hash.ts'
 import type { DevicePermit } from './device-permit.ts'
 import { deviceSettingsIn } from './device-settings.ts'
 
 /** A password is the name of its user. */
 function setUp(texts: Record<string, string> = {}, users?: ReturnType<typeof testUsers>) {
   const host = testHost()
-  const scope = new Scope(host.clock)
-  const devices = new DeviceTables({ scope, catalogue: new Catalogue('a', scope) })
+  const { broker } = ModuleFixture.open({ host })
+  const { devices } = broker.feature(mqttModel)
   const access = testAccess({ host, quotas: undefined }, { authority: users?.authority })
   const gate = new DeviceGate({
     access,
     accounts: testHostAccounts(users),
-    broker: { devices, host },
+    broker,
     settings: deviceSettingsIn(texts),
   })
   return {

@@ -1,9 +1,9 @@
-import { DeviceHashes } from './device-hash.ts'
-import { MqError } from '../../../../base/errors.ts'
 import type { CallerSource } from '../../../../access/caller.ts'
 import { HostLogin } from '../../../../access/host-login.ts'
 import { WRONG_CREDENTIALS } from '../../../../access/passwords.ts'
+import { MqError } from '../../../../base/errors.ts'
 import { DeviceAccounts, type DeviceParts } from './device-accounts.ts'
+import { DeviceHashes } from './device-hash.ts'
 import { DevicePermit } from './device-permit.ts'
 
 /** What a client presents when it connects. */
@@ -47,10 +47,10 @@ export class DeviceGate {
    */
   async logIn(source: CallerSource, claim: DeviceClaim, isWanted: () => boolean): Promise<DevicePermit> {
     const accounts = this.#accounts
-    const { broker, settings } = accounts.parts
-    await broker.devices.startupImport
+    const { settings } = accounts.parts
+    await accounts.tables.startupImport
     // without its rules, a session would lose its backlog
-    if (settings.mqttAclFile !== '' && !broker.devices.rules.isInForce)
+    if (settings.mqttAclFile !== '' && !accounts.tables.rules.isInForce)
       throw new MqError('busy', 'mqttAclFile is not imported yet')
     // a name that nothing can prove must not select rules, unless the operator has chosen that
     const user = accounts.hasUsers || accounts.trustsNames ? claim.certifiedUser || claim.user || '' : ''

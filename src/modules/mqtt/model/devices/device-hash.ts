@@ -1,9 +1,9 @@
 import { createHash, pbkdf2, pbkdf2Sync, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
+import type { ScramKeys } from '../../../../auth/scram-keys.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Clock, Random } from '../../../../base/host.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
-import type { ScramKeys } from '../../../../auth/scram-keys.ts'
 
 const DIGEST_BYTES = 64
 const SALT_BYTES = 12

@@ -1,5 +1,10 @@
+import { Caller, type CallerSource } from '../../../../access/caller.ts'
 import { topicAccess } from '../../../../auth/accesses.ts'
 import type { Principal } from '../../../../auth/authority.ts'
+import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
+import { DEFAULT_HOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
+import { type ForeignPermit, keyOfName, mayReadOrigin } from '../types/foreign.ts'
+import type { DeviceAccounts } from './device-accounts.ts'
 import {
   type DeviceAction,
   type DeviceNames,
@@ -10,11 +15,6 @@ import {
   rulesIn,
   sectionOf,
 } from './device-rules.ts'
-import { DEFAULT_HOST, TOPIC_EXCHANGE } from '../../../amqp/model/types/definitions.ts'
-import type { QueueMessage } from '../../../../broker/queues/model/queue-message.ts'
-import { type ForeignPermit, keyOfName, mayReadOrigin } from '../types/foreign.ts'
-import { Caller, type CallerSource } from '../../../../access/caller.ts'
-import type { DeviceAccounts } from './device-accounts.ts'
 
 const RESERVED = /^\$(SYS|share)(\/|$)/
 
@@ -168,7 +168,7 @@ export class DevicePermit implements ForeignPermit, DeviceNames {
 
   #reload(): void {
     const accounts = this.#accounts
-    const { rules } = accounts.parts.broker.devices
+    const { rules } = accounts.tables
     this.#revision = accounts.revision
     this.#hasEnded ||= accounts.hashOf(this.user) !== this.#hash
     this.#own = accounts.hasRules ? rulesIn(rules.get(sectionOf(this.user))) : undefined

@@ -2,13 +2,13 @@ import { MqError } from '../../../../base/errors.ts'
 import { copiedString } from '../../../../base/own-memory.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { StepRunner } from '../../../../base/steps.ts'
-import { DEVICE_RULES, DEVICE_USERS, type TextKind } from '../../../../protocol/catalogue/access-kinds.ts'
+import { QUEUES } from '../../../../broker/queues/journal/queue-topic.ts'
 import type { Catalogue } from '../../../../broker/tables/catalogue/catalogue.ts'
 import type { Draft, Reach, Section } from '../../../../broker/tables/catalogue/section.ts'
-import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
+import type { PasswordFeature } from '../../../../broker/tables/lifecycle/password-feature.ts'
 import { KeyedTable, type TableSpec } from '../../../../broker/tables/metadata/keyed-table.ts'
 import { jsonEntries } from '../../../../broker/tables/metadata/table-codec.ts'
-import { QUEUES } from '../../../../broker/queues/journal/queue-topic.ts'
+import { DEVICE_RULES, DEVICE_USERS, type TextKind } from '../../../../protocol/catalogue/access-kinds.ts'
 
 const ENTRIES_MAX = 250_000
 const ENTRIES_PER_COMMIT = 500
@@ -179,7 +179,7 @@ export class DeviceTable extends KeyedTable<string> implements Section<Text> {
  * The users and rules of devices. They are apart from the other users, whose replicas get a whole copy after each
  * change: that does not scale to one user per device.
  */
-export class DeviceTables implements BrokerFeature {
+export class DeviceTables implements PasswordFeature {
   readonly passwords: DeviceTable
   readonly rules: DeviceTable
   readonly tables: readonly DeviceTable[]

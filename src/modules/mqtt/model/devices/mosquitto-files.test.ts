@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { ScramKeys } from '../../../../auth/scram-keys.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../../../base/steps.ts'
 import { savedForms } from '../../../../base/written/test-kit/test-forms.ts'
-import { ScramKeys } from '../../../../auth/scram-keys.ts'
 import { DeviceHashes } from './device-hash.ts'
 import { DEVICE_FILES, type DeviceFile, type DeviceFileKind, readingDeviceFile } from './mosquitto-files.ts'
 

@@ -1,7 +1,3 @@
-import { pushAll } from '../../../../base/lists.ts'
-import { javaPropertiesText } from '../../../../protocol/bytes/java-properties.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { BrokerAddress } from '../../../../admin/cluster/cluster.ts'
 import { deletion } from '../../../../admin/deletion.ts'
 import { groupExists } from '../../../../admin/groups/group-progress.ts'
@@ -10,6 +6,10 @@ import { rowOfBody } from '../../../../admin/output/json-rows.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../../../../admin/verb.ts'
 import { choice } from '../../../../admin/verbs/topic-verbs.ts'
+import { pushAll } from '../../../../base/lists.ts'
+import { javaPropertiesText } from '../../../../protocol/bytes/java-properties.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 const group = required('group', 'name of the consumer group')

@@ -1,12 +1,12 @@
-import { javaPropertiesText, parseJavaProperties } from '../../../../protocol/bytes/java-properties.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
-import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { Cluster } from '../../../../admin/cluster/cluster.ts'
 import { deletion } from '../../../../admin/deletion.ts'
 import { flag, required, requiredInteger, text } from '../../../../admin/option.ts'
 import { done, type Row, record, table, type Verb, verb } from '../../../../admin/verb.ts'
 import { choice } from '../../../../admin/verbs/topic-verbs.ts'
+import { javaPropertiesText, parseJavaProperties } from '../../../../protocol/bytes/java-properties.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
+import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 
 const needs =
   'This requires the host:port of a RocketMQ controller (controllerAddr in the settings of its brokers). TernMQ has no controller.'

@@ -1,14 +1,26 @@
-import { MqError } from '../../../../base/errors.ts'
-import { ClientError } from '../../../../client/client-error.ts'
-import type { NameKind } from '../../../../protocol/model/dialect.ts'
 import { wholeMessageOf } from '../../../../admin/cli/error-text.ts'
 import { tableSizesOf } from '../../../../admin/cluster/broker-tables.ts'
 import type { Cluster } from '../../../../admin/cluster/cluster.ts'
+import {
+  flag,
+  flagOf,
+  integer,
+  joined,
+  oneOf,
+  optionalInteger,
+  partsOf,
+  required,
+  text,
+} from '../../../../admin/option.ts'
+import type { UrlImport } from '../../../../admin/rabbitmq-links.ts'
+import { rabbitmqOptions } from '../../../../admin/rabbitmq-links.ts'
+import type { Output } from '../../../../admin/verb.ts'
+import { type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { ClientError } from '../../../../client/client-error.ts'
+import type { NameKind } from '../../../../protocol/model/dialect.ts'
 import { ImportReport } from '../import/import-report.ts'
 import { ImportRun } from '../import/import-run.ts'
-import { flag, flagOf, integer, joined, oneOf, optionalInteger, partsOf, required, text } from '../../../../admin/option.ts'
-import { importRabbitmq, rabbitmqOptions } from '../../../amqp/admin/rabbitmq/rabbitmq-import.ts'
-import { type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 
 const SOURCE_HINT =
   'The source has its own variables: TERNMQ_SOURCE_ACCESS_KEY and TERNMQ_SOURCE_SECRET_KEY of a super user, and TERNMQ_SOURCE_TLS.'
@@ -47,7 +59,7 @@ const importing = verb('', 'import', {
   worksOffline: ({ source }) => isUrl(source),
   async run(context, input) {
     refuseForeignOptions(input)
-    if (isUrl(input.source)) return importRabbitmq(context, input)
+    if (isUrl(input.source)) return importFromUrl(context, input)
     const options = {
       ...input,
       topics: storedPatterns(context, 'topic', input.topics),
@@ -76,6 +88,12 @@ const importing = verb('', 'import', {
 })
 
 export const importVerbs: readonly Verb[] = [importing]
+
+async function importFromUrl(context: VerbContext, input: UrlImport): Promise<Output> {
+  const run = (await context.modules()).find((tools) => tools.importFromUrl)?.importFromUrl
+  if (!run) throw new MqError('notSupported', 'This program has no module that imports from RabbitMQ.')
+  return run(context, input)
+}
 
 function isUrl(source: string): boolean {
   return /^(http|amqp)s?:\/\//i.test(source)

@@ -1,9 +1,17 @@
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { flag, integer, required, text } from '../../../../admin/option.ts'
 import { rowOfBody } from '../../../../admin/output/json-rows.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
-import { done, type Output, record, table, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
+import {
+  done,
+  type Output,
+  record,
+  table,
+  type Verb,
+  type VerbContext,
+  verb,
+} from '../../../../admin/verb.ts'
 import { choice } from '../../../../admin/verbs/topic-verbs.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
 const needs = 'Lite topics require TernMQ 0.12.0 or RocketMQ 5.5.'
 

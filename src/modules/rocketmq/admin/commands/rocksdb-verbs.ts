@@ -1,9 +1,9 @@
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { moment, oneOf, text, timeMs } from '../../../../admin/option.ts'
 import { rowOfBody } from '../../../../admin/output/json-rows.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
 import { done, type Row, table, type Verb, verb } from '../../../../admin/verb.ts'
 import { choice } from '../../../../admin/verbs/topic-verbs.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
 const needs =
   'This requires a RocketMQ broker with RocksDB. TernMQ stores queues, timers and tables in its own files, which need no such maintenance.'

@@ -1,15 +1,15 @@
+import type { Cluster } from '../../../../admin/cluster/cluster.ts'
+import { type InputOf, optionalBoolean, optionalInteger, required, text } from '../../../../admin/option.ts'
+import { type Lines, type Output, table, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import { writtenText } from '../../../../base/written/text.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { checkTopic } from '../../../../protocol/model/names.ts'
 import { lastSegment, type MappedTopic, readMappedTopic } from '../../../../protocol/model/queue-mapping.ts'
 import { TOPIC_QUEUES_MAX } from '../../../../protocol/model/topic-config.ts'
-import type { Cluster } from '../../../../admin/cluster/cluster.ts'
-import { type InputOf, optionalBoolean, optionalInteger, required, text } from '../../../../admin/option.ts'
 import { StaticChange } from '../static-topics/static-change.ts'
 import { copyGroups } from '../static-topics/static-groups.ts'
 import type { StaticLayout } from '../static-topics/static-layout.ts'
-import { type Lines, type Output, table, type Verb, type VerbContext, verb } from '../../../../admin/verb.ts'
 
 const common = {
   topic: required('topic', 'name of the topic'),

@@ -1,11 +1,11 @@
-import { MqError } from '../../../../base/errors.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { deletion } from '../../../../admin/deletion.ts'
 import { required, requiredInteger } from '../../../../admin/option.ts'
 import { namesOf } from '../../../../admin/output/rows.ts'
 import { done, type Verb, verb } from '../../../../admin/verb.ts'
 import { choice } from '../../../../admin/verbs/topic-verbs.ts'
+import { MqError } from '../../../../base/errors.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 
 const needsContainer =
   'This requires the host:port of a RocketMQ broker container (BrokerContainerStartup). TernMQ runs each broker in its own process (several with ternmq start --shards).'

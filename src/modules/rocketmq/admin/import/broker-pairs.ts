@@ -1,7 +1,7 @@
-import { ClientError } from '../../../../client/client-error.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { type BrokerAddress, isMaster } from '../../../../admin/cluster/cluster.ts'
 import { namesrvValueOf } from '../../../../admin/topics/queue-lists.ts'
+import { ClientError } from '../../../../client/client-error.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { ImportJob } from './import-job.ts'
 
 /** Namespace at the target's NameServers with the pairs of each source. */

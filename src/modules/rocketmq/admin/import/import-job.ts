@@ -1,7 +1,7 @@
-import { ClientError } from '../../../../client/client-error.ts'
-import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { Cluster } from '../../../../admin/cluster/cluster.ts'
 import type { VerbContext } from '../../../../admin/verb.ts'
+import { ClientError } from '../../../../client/client-error.ts'
+import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { ImportReport, NotTaken } from './import-report.ts'
 
 /** The options of `ternmq import`. */

@@ -1,6 +1,6 @@
-import { firstFew } from '../../../../base/written/first-few.ts'
 import { counted } from '../../../../admin/output/rows.ts'
 import { done, JsonOnly, type Output } from '../../../../admin/verb.ts'
+import { firstFew } from '../../../../base/written/first-few.ts'
 
 /** Something of the source that the target does not have as it is there. */
 export interface NotTaken {

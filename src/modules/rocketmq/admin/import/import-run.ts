@@ -1,6 +1,6 @@
-import { ClientError } from '../../../../client/client-error.ts'
 import { counted } from '../../../../admin/output/rows.ts'
 import { type Output, pause } from '../../../../admin/verb.ts'
+import { ClientError } from '../../../../client/client-error.ts'
 import { type ImportJob, isReplaced, isTemporary } from './import-job.ts'
 import { ImportSession, type Round } from './import-session.ts'
 import { UserImport } from './user-import.ts'

@@ -1,4 +1,8 @@
-import { type ImportedOffset, type OffsetOutcome, START_OF_KAFKA } from '../../../../protocol/body/import-bodies.ts'
+import {
+  type ImportedOffset,
+  type OffsetOutcome,
+  START_OF_KAFKA,
+} from '../../../../protocol/body/import-bodies.ts'
 import { groupOfTopic } from '../../../../protocol/model/names.ts'
 import type { ImportJob } from './import-job.ts'
 import type { QueueCopy } from './queue-copy.ts'

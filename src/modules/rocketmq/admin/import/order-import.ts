@@ -1,6 +1,6 @@
+import { keepQueueLists, ORDER_NAMESPACE, type OrderedTopic } from '../../../../admin/topics/queue-lists.ts'
 import { decodeKvTable } from '../../../../protocol/body/kv-table.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { keepQueueLists, ORDER_NAMESPACE, type OrderedTopic } from '../../../../admin/topics/queue-lists.ts'
 import { type ImportJob, unlessLacking } from './import-job.ts'
 import type { TopicCopy } from './topic-copy.ts'
 

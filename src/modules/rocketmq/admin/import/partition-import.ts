@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Place } from '../../../../protocol/catalogue/partition-map.ts'
 import { mapTogether } from '../../../../admin/cluster/many-requests.ts'
 import { describedAt, isPlain, pinnedAt } from '../../../../admin/cluster/topic-partitions.ts'
+import type { Place } from '../../../../protocol/catalogue/partition-map.ts'
 import type { BrokerImport } from './broker-import.ts'
 import type { ImportJob } from './import-job.ts'
 import type { SourceBroker } from './source-broker.ts'

@@ -1,6 +1,6 @@
+import { partsOf } from '../../../../admin/option.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import { groupOfTopic, isRetryTopic, isSystemGroup } from '../../../../protocol/model/names.ts'
-import { partsOf } from '../../../../admin/option.ts'
 import type { ImportOptions } from './import-job.ts'
 import type { SourceBroker } from './source-broker.ts'
 

@@ -1,12 +1,12 @@
+import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
+import { type Held, heldAt } from '../../../../admin/cluster-file/held-state.ts'
+import { QueueReader } from '../../../../admin/groups/queue-reader.ts'
 import { decodeConsumerOffsets } from '../../../../protocol/body/consumer-offsets-body.ts'
 import { type CommittedRange, decodeCommittedRanges } from '../../../../protocol/body/import-bodies.ts'
 import { decodeTopicStats } from '../../../../protocol/body/topic-stats.ts'
 import { parseJavaProperties } from '../../../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
-import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
-import { type Held, heldAt } from '../../../../admin/cluster-file/held-state.ts'
-import { QueueReader } from '../../../../admin/groups/queue-reader.ts'
 
 /** The offsets of a group in a topic, by queue. */
 interface SourceOffsets {

@@ -1,10 +1,10 @@
+import { counted } from '../../../../admin/output/rows.ts'
+import { groupReportsAt } from '../../../../admin/reports/broker-reports.ts'
+import { Survey } from '../../../../admin/reports/survey.ts'
 import { decodePopCheckPoint, PopTag } from '../../../../protocol/body/pop-check-point.ts'
 import type { MessageExt } from '../../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { reviveTopicOf, SystemGroup } from '../../../../protocol/model/names.ts'
-import { counted } from '../../../../admin/output/rows.ts'
-import { groupReportsAt } from '../../../../admin/reports/broker-reports.ts'
-import { Survey } from '../../../../admin/reports/survey.ts'
 import type { ImportJob } from './import-job.ts'
 import { rangeOf, readerOf, type SourceBroker, settingsOf } from './source-broker.ts'
 

@@ -1,3 +1,15 @@
+import type { BrokerAddress } from '../../../../admin/cluster/cluster.ts'
+import { mapTogether, requestParts } from '../../../../admin/cluster/many-requests.ts'
+import { putTopicsOfGroup } from '../../../../admin/cluster-file/broker-plan.ts'
+import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
+import { type FileGroup, groupOfEntry } from '../../../../admin/cluster-file/group-entry.ts'
+import type { Held } from '../../../../admin/cluster-file/held-state.ts'
+import {
+  type FileTopic,
+  hasOtherKafka,
+  topicEntry,
+  topicOfEntry,
+} from '../../../../admin/cluster-file/topic-entry.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { groupOfTopic } from '../../../../protocol/model/names.ts'
 import { REMOTE_STORAGE } from '../../../../protocol/model/remote-storage.ts'
@@ -7,13 +19,6 @@ import {
   type SubscriptionGroupConfig,
 } from '../../../../protocol/model/subscription-group-config.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../../../protocol/model/topic-config.ts'
-import type { BrokerAddress } from '../../../../admin/cluster/cluster.ts'
-import { mapTogether, requestParts } from '../../../../admin/cluster/many-requests.ts'
-import { putTopicsOfGroup } from '../../../../admin/cluster-file/broker-plan.ts'
-import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
-import { type FileGroup, groupOfEntry } from '../../../../admin/cluster-file/group-entry.ts'
-import type { Held } from '../../../../admin/cluster-file/held-state.ts'
-import { type FileTopic, hasOtherKafka, topicEntry, topicOfEntry } from '../../../../admin/cluster-file/topic-entry.ts'
 import { attempt, type ImportJob, isRefused } from './import-job.ts'
 
 /** A master of the target with its tables. */

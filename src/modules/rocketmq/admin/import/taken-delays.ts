@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto'
+import { QueueReader } from '../../../../admin/groups/queue-reader.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { IMPORTED_DELAY } from '../../../../protocol/message/import-mark.ts'
 import type { MessageExt } from '../../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
-import { QueueReader } from '../../../../admin/groups/queue-reader.ts'
 import { recallKeyOf, type SourceDelay } from './source-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 

@@ -1,3 +1,4 @@
+import type { BrokerAddress, Cluster, Fields } from '../../../../admin/cluster/cluster.ts'
 import { pushAll } from '../../../../base/lists.ts'
 import {
   decodeOffsetOutcomes,
@@ -12,7 +13,6 @@ import {
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
-import type { BrokerAddress, Cluster, Fields } from '../../../../admin/cluster/cluster.ts'
 
 /** How far a queue of the target is imported. See `ImportedOffset` and `ImportMark`. */
 interface QueueState {

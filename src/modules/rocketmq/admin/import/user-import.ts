@@ -1,7 +1,3 @@
-import { usernameOf } from '../../../../auth/acl-table.ts'
-import { ClientError } from '../../../../client/client-error.ts'
-import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../../../../admin/cluster/cluster.ts'
 import {
   type FileAcl,
@@ -16,6 +12,10 @@ import { entryOf } from '../../../../admin/cluster-file/file-entries.ts'
 import { namesrvHasUsers } from '../../../../admin/users/namesrv-users.ts'
 import { withSecret } from '../../../../admin/users/user-secret.ts'
 import { UserServers } from '../../../../admin/users/user-servers.ts'
+import { usernameOf } from '../../../../auth/acl-table.ts'
+import { ClientError } from '../../../../client/client-error.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { BrokerPairs } from './broker-pairs.ts'
 import { attempt, type ImportJob, unlessLacking } from './import-job.ts'
 import { settingsOf } from './source-broker.ts'

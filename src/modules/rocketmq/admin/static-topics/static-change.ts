@@ -1,3 +1,5 @@
+import { allowMissingTopic, type BrokerAddress, type Cluster } from '../../../../admin/cluster/cluster.ts'
+import type { VerbContext } from '../../../../admin/verb.ts'
 import { ClientError } from '../../../../client/client-error.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
@@ -9,8 +11,6 @@ import {
   type MappedTopic,
   routedQueues,
 } from '../../../../protocol/model/queue-mapping.ts'
-import { allowMissingTopic, type BrokerAddress, type Cluster } from '../../../../admin/cluster/cluster.ts'
-import type { VerbContext } from '../../../../admin/verb.ts'
 import { StaticLayout } from './static-layout.ts'
 
 /** RocketMQ's tool increases the epoch by at least this. */

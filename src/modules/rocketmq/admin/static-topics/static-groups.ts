@@ -1,3 +1,7 @@
+import { groupsOfBroker } from '../../../../admin/cluster/broker-tables.ts'
+import type { Cluster } from '../../../../admin/cluster/cluster.ts'
+import { attributeChanges } from '../../../../admin/cluster-file/file-entries.ts'
+import { groupsOfTopic } from '../../../../admin/groups/topic-groups.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { lastSegment } from '../../../../protocol/model/queue-mapping.ts'
 import {
@@ -5,10 +9,6 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../../../protocol/model/subscription-group-config.ts'
-import { groupsOfBroker } from '../../../../admin/cluster/broker-tables.ts'
-import type { Cluster } from '../../../../admin/cluster/cluster.ts'
-import { attributeChanges } from '../../../../admin/cluster-file/file-entries.ts'
-import { groupsOfTopic } from '../../../../admin/groups/topic-groups.ts'
 import type { StaticLayout } from './static-layout.ts'
 
 /**

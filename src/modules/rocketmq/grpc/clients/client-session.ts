@@ -8,6 +8,7 @@ import { clientOf } from '../../../../broker/topics/clients/foreign-client.ts'
 import { retryTopicOf } from '../../../../protocol/model/names.ts'
 import type { SubscriptionData } from '../../../../protocol/model/subscription-data.ts'
 import type { Http2Connection } from '../../../../transport/http2/http2-connection.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { decode, encode } from '../codec/codec.ts'
 import { Code, Language, Settings } from '../codec/generated/definition.ts'
 import type { GrpcCaller } from '../grpc-caller.ts'
@@ -141,7 +142,8 @@ export class ClientSession {
 
   /** Adds the client to its groups, or keeps it there. */
   *registering(): Steps {
-    const { members, role } = this.#parts.broker
+    const { role } = this.#parts.broker
+    const { members } = this.#parts.broker.feature(rocketmqModel)
     // heartbeats create groups, which only a master may do
     if (role.isSlave) return
     const { address, clientId, version: versionText } = this.caller

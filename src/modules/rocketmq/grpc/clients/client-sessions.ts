@@ -163,7 +163,7 @@ export class ClientSessions {
   async #register(session: ClientSession, body: Buffer): Promise<void> {
     const { broker } = this.#parts
     await broker.longRequests.run({ peer: session.caller, body }, session.registering())
-    if (!this.#isCurrent(session)) broker.connectionClosed(session.id)
+    if (!this.#isCurrent(session)) broker.lifecycle.connectionClosed(session.id)
   }
 
   /** Counts the memory of a session again after a change. */
@@ -198,7 +198,7 @@ export class ClientSessions {
     this.#sessions.delete(session.caller.key)
     this.#detach(session)
     session.close()
-    this.#parts.broker.connectionClosed(session.id)
+    this.#parts.broker.lifecycle.connectionClosed(session.id)
   }
 
   #isCurrent(session: ClientSession): boolean {

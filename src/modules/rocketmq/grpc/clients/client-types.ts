@@ -1,4 +1,5 @@
 import type { Broker } from '../../../../broker/broker.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { ClientType, Code, type Subscription } from '../codec/generated/definition.ts'
 import { groupOf, topicOf } from '../names.ts'
 import { Refusal } from '../status.ts'
@@ -7,7 +8,8 @@ import { Refusal } from '../status.ts'
  * The group decides what a receive reads, so its clients must be of the matching type.
  * @throws Refusal
  */
-export function checkLiteMode({ lite }: Broker, type: number | undefined, subscription: Subscription): void {
+export function checkLiteMode(broker: Broker, type: number | undefined, subscription: Subscription): void {
+  const { lite } = broker.feature(rocketmqModel)
   const group = groupOf(subscription.group)
   for (const topic of subscription.subscriptions.map((each) => topicOf(each.topic))) {
     if (lite.isBound(group, topic) === isLiteType(type)) continue

@@ -1,5 +1,6 @@
 import type { Broker } from '../../../../broker/broker.ts'
 import { type LiteStart, liteActions } from '../../model/lite/lite-subscription.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Call } from '../call.ts'
 import { Code, type OffsetOption } from '../codec/generated/definition.ts'
 import type { SyncLiteSubscriptionRequest } from '../codec/generated/service.ts'
@@ -23,10 +24,12 @@ export async function syncLiteSubscription(
     )
   const [group, topic] = [groupOf(request.group), topicOf(request.topic)]
   const start = request.offsetOption && startOf(request.offsetOption)
-  await broker.lite.subscriptions.change(
-    { action, clientId, group, topic, names: request.liteTopicSet, start },
-    (liteTopic) => sessions.evicted(key, liteTopic),
-  )
+  await broker
+    .feature(rocketmqModel)
+    .lite.subscriptions.change(
+      { action, clientId, group, topic, names: request.liteTopicSet, start },
+      (liteTopic) => sessions.evicted(key, liteTopic),
+    )
   call.respond(StatusOnly, { status: OK })
 }
 

@@ -4,7 +4,7 @@ import { MqError } from '../../../../base/errors.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
 import type { Role } from '../../../../broker/role.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { PeerCalls } from '../../../../cluster/peer-calls.ts'
 import { Placements } from '../../../../cluster/placements.ts'
 import { encodeTopicRouteData } from '../../../../protocol/body/topic-route-data.ts'
@@ -16,6 +16,7 @@ import {
 import { Request, type Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { GRPC_CALL, GRPC_ROUTE } from '../../model/bodies/grpc-calls.ts'
 import type { BrokerRoute } from '../grpc-parts.ts'
 import { ClusterRoutes } from './cluster-routes.ts'
@@ -24,7 +25,7 @@ import { OwnRoute } from './own-route.ts'
 const NAMESRV = 'namesrv:9876'
 
 interface Member {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly grpc: OwnRoute
   readonly calls: PeerCalls
   readonly routes: ClusterRoutes
@@ -53,7 +54,7 @@ class Cluster {
     const [host = ''] = address.split(':')
     const nothing = (): void => undefined
     const warn = (_: object, text: string): void => void this.warnings.push(text)
-    const test = BrokerFixture.open({
+    const test = ModuleFixture.open({
       host: testHost(undefined, this.clock, { debug: nothing, info: nothing, warn, error: warn }),
       settings: { brokerName: host, ...settings },
     })

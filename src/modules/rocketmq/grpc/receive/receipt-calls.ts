@@ -1,7 +1,8 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { HeldMessage } from '../../model/pop/pop-acks.ts'
 import { delayMsOf } from '../../../../protocol/model/retry-backoff.ts'
+import type { HeldMessage } from '../../model/pop/pop-acks.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Call } from '../call.ts'
 import { Code, type Resource, type Status } from '../codec/generated/definition.ts'
 import {
@@ -66,6 +67,7 @@ export class ReceiptCalls {
       try {
         const message = this.#messageOf(parseReceiptHandle(entry.receiptHandle), group, topic)
         this.#broker
+          .feature(rocketmqModel)
           .acksOf(message)
           .ack(message, (isStored) => done(isStored ? OK : statusOf(this.#notStored())))
       } catch (error) {
@@ -87,12 +89,15 @@ export class ReceiptCalls {
       const message = this.#named(handle, request)
       const pushed = this.#renewal.forget(call.caller.key, message)
       const invisibleMs = pushed ? this.#retryMsOf(pushed, askedMs, call.caller) : askedMs
-      if (request.suspend) this.#broker.lite.flights.suspend(message, invisibleMs)
-      this.#broker.acksOf(message).changeInvisible(message, invisibleMs, (changed) => {
-        if (!changed) return refuse(statusOf(this.#notStored()))
-        const text = receiptHandleText({ ...handle, ...changed })
-        call.respond(ChangeInvisibleDurationResponse, { status: OK, receiptHandle: text })
-      })
+      if (request.suspend) this.#broker.feature(rocketmqModel).lite.flights.suspend(message, invisibleMs)
+      this.#broker
+        .feature(rocketmqModel)
+        .acksOf(message)
+        .changeInvisible(message, invisibleMs, (changed) => {
+          if (!changed) return refuse(statusOf(this.#notStored()))
+          const text = receiptHandleText({ ...handle, ...changed })
+          call.respond(ChangeInvisibleDurationResponse, { status: OK, receiptHandle: text })
+        })
     } catch (error) {
       refuse(statusOfReceipt(error))
     }
@@ -100,7 +105,9 @@ export class ReceiptCalls {
 
   /** ForwardMessageToDeadLetterQueue. Push consumers of FIFO groups use it after their last attempt. */
   async deadLetter(request: ForwardMessageToDeadLetterQueueRequest, call: Call): Promise<void> {
-    await this.#broker.deadLetter(this.#named(parseReceiptHandle(request.receiptHandle), request))
+    await this.#broker
+      .feature(rocketmqModel)
+      .deadLetter(this.#named(parseReceiptHandle(request.receiptHandle), request))
     call.respond(StatusOnly, { status: OK })
   }
 
@@ -126,7 +133,8 @@ export class ReceiptCalls {
     const message = heldMessageOf(handle, group, topic)
     const nowMs = host.clock.nowMs()
     const lateMs = nowMs - handle.popTimeMs - handle.invisibleMs
-    if (lateMs < 0 || (this.#broker.acksOf(message).visibleMs(message) ?? 0) > nowMs) return message
+    if (lateMs < 0 || (this.#broker.feature(rocketmqModel).acksOf(message).visibleMs(message) ?? 0) > nowMs)
+      return message
     throw new Refusal(
       Code.INVALID_RECEIPT_HANDLE,
       `receipt_handle expired ${lateMs} ms ago (INVALID_RECEIPT_HANDLE), so the message is delivered again. Use a longer invisible_duration`,

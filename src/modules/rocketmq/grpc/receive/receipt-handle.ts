@@ -1,5 +1,4 @@
 import { MqError } from '../../../../base/errors.ts'
-import type { HeldMessage } from '../../model/pop/pop-acks.ts'
 import {
   ORDER_REVIVE_QUEUE_ID,
   type PopHandle,
@@ -8,6 +7,7 @@ import {
   popTopicOf,
 } from '../../../../protocol/message/pop-handle.ts'
 import { lightNameOf } from '../../../../protocol/model/lite-names.ts'
+import type { HeldMessage } from '../../model/pop/pop-acks.ts'
 import { Code } from '../codec/generated/definition.ts'
 import { quoted, Refusal } from '../status.ts'
 

@@ -3,6 +3,7 @@ import type { Timer } from '../../../../base/host.ts'
 import { StepRunner, type Steps } from '../../../../base/steps.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { HeldMessage } from '../../model/pop/pop-acks.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { GrpcSettings } from '../grpc-parts.ts'
 
 /** Both times are those of RocketMQ's proxy. A hanging listener loses its message after `RENEWED_MS_MAX`. */
@@ -84,7 +85,7 @@ export class ReceiptRenewal {
     const { host } = this.#broker
     if (this.#isStopped) return
     for (const message of messages)
-      if (this.#broker.acksOf(message).visibleMs(message) !== undefined)
+      if (this.#broker.feature(rocketmqModel).acksOf(message).visibleMs(message) !== undefined)
         this.#renew(message, host.clock.nowMs() + RELEASED_MS)
   }
 
@@ -125,7 +126,7 @@ export class ReceiptRenewal {
     const invisibleMs = this.#settings.defaultInvisibleTimeMills
     const nowMs = host.clock.nowMs()
     return messages.filter((message) => {
-      const visibleMs = this.#broker.acksOf(message).visibleMs(message)
+      const visibleMs = this.#broker.feature(rocketmqModel).acksOf(message).visibleMs(message)
       if (visibleMs === undefined) return false
       if (visibleMs - nowMs < Math.min(AHEAD_MS, invisibleMs / 2)) this.#renew(message, nowMs + invisibleMs)
       return true
@@ -136,7 +137,7 @@ export class ReceiptRenewal {
   #renew(message: HeldMessage, visibleMs: number): void {
     const { host } = this.#broker
     try {
-      this.#broker.acksOf(message).renew(message, visibleMs)
+      this.#broker.feature(rocketmqModel).acksOf(message).renew(message, visibleMs)
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       host.log.debug({ ...message, error: error.message }, 'could not renew a receipt')

@@ -2,12 +2,13 @@ import { type MqError, messageOf } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
 import type { ResponseRoom, WaitingPeer } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { PoppedQueue, PopRequest, PopResult } from '../../model/pop/pop-request.ts'
-import type { PopWaiter } from '../../model/pop/pop-requests.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { decodeMessages, type MessageExt } from '../../../../protocol/message/message-codec.ts'
 import { ORDER_REVIVE_QUEUE_ID, popOriginOf } from '../../../../protocol/message/pop-handle.ts'
 import { parseLightName } from '../../../../protocol/model/lite-names.ts'
+import type { PoppedQueue, PopRequest, PopResult } from '../../model/pop/pop-request.ts'
+import type { PopWaiter } from '../../model/pop/pop-requests.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { writer } from '../codec/codec.ts'
 import { Code, type Status } from '../codec/generated/definition.ts'
 import { ReceiveMessageResponse } from '../codec/generated/service.ts'
@@ -195,12 +196,15 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     if (!this.request.isOrdered || retryMaxTimes < 0) return popped
     for (const { held, repeatCount } of popped)
       if (repeatCount > retryMaxTimes)
-        broker.deadLetter(held).catch((error) => {
-          log.warn(
-            { ...held, error: messageOf(error) },
-            'could not store a dead letter; retrying at the next receive',
-          )
-        })
+        broker
+          .feature(rocketmqModel)
+          .deadLetter(held)
+          .catch((error) => {
+            log.warn(
+              { ...held, error: messageOf(error) },
+              'could not store a dead letter; retrying at the next receive',
+            )
+          })
     return popped.filter(({ repeatCount }) => repeatCount <= retryMaxTimes)
   }
 
@@ -267,8 +271,8 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
   #leave(): void {
     if (this.#isEnded) return
     this.#isEnded = true
-    this.#parts.broker.popRequests.connectionClosed(this.id)
-    this.#parts.broker.lite.connectionClosed(this.id)
+    this.#parts.broker.feature(rocketmqModel).popRequests.connectionClosed(this.id)
+    this.#parts.broker.feature(rocketmqModel).lite.connectionClosed(this.id)
     this.#parts.onEnded(this)
   }
 }

@@ -4,6 +4,7 @@ import { deflateSync } from 'node:zlib'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { COMPRESSION_FLAGS } from '../../../../protocol/message/message-body.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Draft } from '../codec/codec.ts'
 import {
   type Code,
@@ -118,7 +119,12 @@ describe('ReceiveMessage', () => {
     await grpc.pass(100)
     call.stream.close(8)
     await grpc.pass(100)
-    assert.equal(grpc.test.broker.popRequests.countOf({ group: 'g', topic: 'orders', queueId: -1 }), 0)
+    assert.equal(
+      grpc.test.broker
+        .feature(rocketmqModel)
+        .popRequests.countOf({ group: 'g', topic: 'orders', queueId: -1 }),
+      0,
+    )
     await grpc.send(message('orders'))
     assert.deepEqual(attemptsOf(await grpc.receive('g', 'orders')), ['body#1'])
   })
@@ -176,7 +182,7 @@ describe('ReceiveMessage', () => {
 
   it('waits for the quota of its group', async (t) => {
     const grpc = await opened(t)
-    grpc.test.broker.setQuotas('pull group:g 1/s')
+    grpc.test.broker.quotas.setRules('pull group:g 1/s')
     await grpc.send(...[...'abcdef'].map((body) => message('orders', body)))
     assert.equal((await grpc.receive('g', 'orders', { batchSize: 5 })).length, 5)
     assertStatus(
@@ -384,7 +390,7 @@ describe('a group with a member that pulls', () => {
     const waiting = grpc.client.post('ReceiveMessage', receiveRequest('g', 'orders', WAITING))
     await grpc.pass(100)
     broker.queries.commit('g', { topic: 'orders', queueId: 0 }, 1)
-    broker.connectionClosed(1000)
+    broker.lifecycle.connectionClosed(1000)
     await grpc.pass(100)
     assertStatus(waiting.responses[0]?.status, 'MESSAGE_NOT_FOUND')
     assert.deepEqual(bodiesOf(await grpc.receive('g', 'orders')), ['q1'])

@@ -2,10 +2,11 @@ import { MqError } from '../../../../base/errors.ts'
 import type { Logger } from '../../../../base/host.ts'
 import { SetTable } from '../../../../base/set-table.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { groupWithPullers, queuesForPoppers } from '../../model/pop/mixed-groups.ts'
-import type { PopRequest } from '../../model/pop/pop-request.ts'
 import { isReadable } from '../../../../protocol/model/permission.ts'
 import type { Http2Connection } from '../../../../transport/http2/http2-connection.ts'
+import { groupWithPullers, queuesForPoppers } from '../../model/pop/mixed-groups.ts'
+import type { PopRequest } from '../../model/pop/pop-request.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { Code } from '../codec/generated/definition.ts'
 import type { ReceiveMessageRequest } from '../codec/generated/service.ts'
 import { msOf } from '../codec/times.ts'
@@ -61,7 +62,14 @@ export class ReceiveCalls {
       broker.host.clock.monoMs() + pollingMsOf(given.longPollingTimeout, timeoutMsOf(call.timeout))
     if (request.attemptId) renewal.repeated(call.caller.key, request.attemptId)
     const pop = (final: PopRequest): void => this.#pop(call, final, given.autoRenew, untilMs)
-    const isPlain = !call.caller.isLimited('pull') && !groupWithPullers(broker, request.group, request.topic)
+    const isPlain =
+      !call.caller.isLimited('pull') &&
+      !groupWithPullers(
+        broker.clients,
+        broker.feature(rocketmqModel).requestModes,
+        request.group,
+        request.topic,
+      )
     return isPlain ? pop(request) : this.#prepared(call, request, untilMs).then(pop)
   }
 
@@ -98,7 +106,9 @@ export class ReceiveCalls {
       countMax: Math.min(batchSize, BATCH_SIZE_MAX),
       invisibleMs: autoRenew ? settings.defaultInvisibleTimeMills : ownMs,
       isFromEnd: true,
-      isOrdered: broker.groups.forUse(group).consumeMessageOrderly || broker.lite.isBound(group, topic),
+      isOrdered:
+        broker.groups.forUse(group).consumeMessageOrderly ||
+        broker.feature(rocketmqModel).lite.isBound(group, topic),
       attemptId: attemptId || undefined,
       expressionType: expressionTypeOf(filterExpression),
       expression: filterExpression?.expression,
@@ -111,13 +121,14 @@ export class ReceiveCalls {
     const { broker, routes } = this.#parts
     const { group, topic } = request
     await this.#awaitQuota(call, request, untilMs)
-    if (!groupWithPullers(broker, group, topic)) return request
+    if (!groupWithPullers(broker.clients, broker.feature(rocketmqModel).requestModes, group, topic))
+      return request
     const queues = (await routes.require(topic))
       .filter(({ perm }) => isReadable(perm))
       .flatMap(({ brokerName, readQueueNums: length }) =>
         Array.from({ length }, (_, queueId) => ({ topic, brokerName, queueId })),
       )
-    const mixed = groupWithPullers(broker, group, topic)
+    const mixed = groupWithPullers(broker.clients, broker.feature(rocketmqModel).requestModes, group, topic)
     if (!mixed) return request
     const own = queuesForPoppers(mixed, queues).filter(
       ({ brokerName }) => brokerName === broker.settings.brokerName,
@@ -149,9 +160,9 @@ export class ReceiveCalls {
     this.#began(response)
     try {
       const waitMs = Math.max(untilMs - broker.host.clock.monoMs(), 0)
-      if (broker.lite.isBound(request.group, request.topic))
-        broker.lite.pops.forClient(call.caller.clientId, request, waitMs, response)
-      else broker.popRequests.pop(request, waitMs, response)
+      if (broker.feature(rocketmqModel).lite.isBound(request.group, request.topic))
+        broker.feature(rocketmqModel).lite.pops.forClient(call.caller.clientId, request, waitMs, response)
+      else broker.feature(rocketmqModel).popRequests.pop(request, waitMs, response)
     } catch (error) {
       if (!(error instanceof MqError)) throw error
       response.refused(error)

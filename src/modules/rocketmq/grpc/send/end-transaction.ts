@@ -1,5 +1,6 @@
 import type { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Call } from '../call.ts'
 import { TransactionResolution, TransactionSource } from '../codec/generated/definition.ts'
 import type { EndTransactionRequest } from '../codec/generated/service.ts'
@@ -9,7 +10,8 @@ import { StatusOnly } from '../stream-call.ts'
 import { parseTransactionId } from './transaction-id.ts'
 
 /** EndTransaction. Without a resolution, the producer does not know the state yet, and gets another check. */
-export function endTransaction({ transactions }: Broker, request: EndTransactionRequest, call: Call): void {
+export function endTransaction(broker: Broker, request: EndTransactionRequest, call: Call): void {
+  const { transactions } = broker.feature(rocketmqModel)
   const { resolution, source, transactionId } = request
   const group = topicOf(request.topic)
   const { physicalOffset, queueOffset } = parseTransactionId(transactionId)

@@ -2,6 +2,7 @@ import { MqError } from '../../../../base/errors.ts'
 import { remoteOf } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { hostBytes } from '../../../../protocol/message/message-codec.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Call } from '../call.ts'
 import { type RecallMessageRequest, RecallMessageResponse } from '../codec/generated/service.ts'
 import { topicOf } from '../names.ts'
@@ -9,10 +10,12 @@ import { OK } from '../status.ts'
 
 /** RecallMessage. */
 export async function recallMessage(
-  { recalls, settings }: Broker,
+  broker: Broker,
   request: RecallMessageRequest,
   call: Call,
 ): Promise<void> {
+  const { settings } = broker
+  const { recalls } = broker.feature(rocketmqModel)
   const topic = topicOf(request.topic)
   if (!settings.recallMessageEnable)
     throw new MqError('noPermission', 'recalls are off: set recallMessageEnable=true at the broker')

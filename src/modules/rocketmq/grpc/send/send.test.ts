@@ -190,7 +190,7 @@ describe('SendMessage', () => {
 
   it('applies quotas', async (t) => {
     const grpc = await opened(t)
-    grpc.test.broker.setQuotas('send topic:orders 1/s')
+    grpc.test.broker.quotas.setRules('send topic:orders 1/s')
     await grpc.send(message('orders'), message('orders'))
     assertStatus(
       (await grpc.ask('SendMessage', { messages: [message('orders')] })).status,

@@ -5,6 +5,7 @@ import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { recallHandleText } from '../../../../protocol/message/recall-handle.ts'
 import { groupOfTopic } from '../../../../protocol/model/names.ts'
 import { isWritable } from '../../../../protocol/model/permission.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Call } from '../call.ts'
 import { Code, type Message } from '../codec/generated/definition.ts'
 import type { SendMessageRequest } from '../codec/generated/service.ts'
@@ -152,7 +153,8 @@ export class SendCalls {
     response: SendResponse,
     index: number,
   ): boolean {
-    const { sender, sends, settings } = this.#parts.broker
+    const { sender, settings } = this.#parts.broker
+    const { sends } = this.#parts.broker.feature(rocketmqModel)
     const { body, bornTimestampMs, id: messageId, properties } = messages[index] as SentMessage
     try {
       sends.send({ topic, queueId, peer: call.caller, body, properties, bornTimestampMs }, response, index)

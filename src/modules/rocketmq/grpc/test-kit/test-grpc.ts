@@ -4,10 +4,10 @@ import type { AccessParts } from '../../../../access/access-control.ts'
 import { testAccess } from '../../../../access/test-kit/test-access.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Connection, Listener } from '../../../../base/host.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../../../transport/connection-budget.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import type { Draft } from '../codec/codec.ts'
 import {
   ClientType,
@@ -30,7 +30,7 @@ const STEP_MS = 1
 const STEPS_MAX = 20_000
 
 interface Options
-  extends NonNullable<Parameters<typeof BrokerFixture.open>[0]>,
+  extends NonNullable<Parameters<typeof ModuleFixture.open>[0]>,
     Partial<Pick<AccessParts, 'authority' | 'barrier'>> {
   readonly memoryBytesMax?: number
 }
@@ -81,7 +81,7 @@ export function assertStatus(status: Status | undefined, code: keyof typeof Code
 
 /** The gRPC gateway of a test broker with one client, on a simulated network and in virtual time. */
 export class TestGrpc {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly gateway: GrpcGateway
   readonly budget: ConnectionBudget
   readonly settings: { -readonly [Name in keyof GrpcSettings]: GrpcSettings[Name] } = {
@@ -99,7 +99,7 @@ export class TestGrpc {
   #closing: Promise<void> | undefined
 
   private constructor({ authority, barrier, memoryBytesMax, ...options }: Options) {
-    this.test = BrokerFixture.open(options)
+    this.test = ModuleFixture.open(options)
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
       ...CONNECTION_CAPS,

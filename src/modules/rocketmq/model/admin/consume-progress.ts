@@ -1,18 +1,22 @@
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import type { BrokerConsumeStats, ConsumeStats, OffsetWrapper } from '../../../../protocol/body/consume-stats.ts'
-import type { QueueTimeSpan } from '../../../../protocol/body/consume-time-span.ts'
-import type { QueueMove } from '../../../../protocol/body/offset-moves.ts'
-import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
-import { poppedTopicOf } from '../../../../protocol/model/names.ts'
 import type { Broker } from '../../../../broker/broker.ts'
+import { keptMsOf } from '../../../../broker/retention/retention-rule.ts'
 import { sortedInSlices } from '../../../../broker/tables/metadata/metadata-page.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { VisibleNames } from '../../../../broker/tables/metadata/visible-names.ts'
 import type { GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../../../../broker/topics/offsets/stored-time.ts'
 import { isSubscribed } from '../../../../broker/topics/offsets/unread.ts'
-import { keptMsOf } from '../../../../broker/retention/retention-rule.ts'
+import type {
+  BrokerConsumeStats,
+  ConsumeStats,
+  OffsetWrapper,
+} from '../../../../protocol/body/consume-stats.ts'
+import type { QueueTimeSpan } from '../../../../protocol/body/consume-time-span.ts'
+import type { QueueMove } from '../../../../protocol/body/offset-moves.ts'
+import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
+import { poppedTopicOf } from '../../../../protocol/model/names.ts'
 
 /**
  * Higher than all offsets. Means that a group needs no correction (RocketMQ returns Java's

@@ -1,14 +1,18 @@
 import { MqError } from '../../../../base/errors.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
-import { alterAttributes, groupAttributeRules, withoutRepeated } from '../../../../protocol/model/attributes.ts'
+import type { Changing } from '../../../../broker/admin/definitions.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import {
+  alterAttributes,
+  groupAttributeRules,
+  withoutRepeated,
+} from '../../../../protocol/model/attributes.ts'
 import { checkGroup } from '../../../../protocol/model/names.ts'
 import {
   type SubscriptionGroupConfig,
   type SubscriptionGroupTable,
   subscriptionGroupConfig,
 } from '../../../../protocol/model/subscription-group-config.ts'
-import type { Broker } from '../../../../broker/broker.ts'
-import type { Changing } from '../../../../broker/admin/definitions.ts'
 
 /** Maximum number of queues of a topic, which also applies to retry topics. */
 const RETRY_QUEUES_MAX = 65_536

@@ -1,9 +1,10 @@
+import type { Broker } from '../../../../broker/broker.ts'
 import type { MessageProgress } from '../../../../protocol/body/message-progress.ts'
 import type { OffsetChange } from '../../../../protocol/body/offset-moves.ts'
 import { isRetryTopic } from '../../../../protocol/model/names.ts'
-import type { Broker } from '../../../../broker/broker.ts'
 import type { GroupQueue } from '../pop/pop-order.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 /** The caller searches each of them. */
 const OTHER_TOPICS_MAX = 32
@@ -14,7 +15,8 @@ export async function messageProgress(
   queue: GroupQueue,
   queueOffset: number,
 ): Promise<MessageProgress> {
-  const { clients, consumerFilters, groups, offsetChanges, offsets, pops, store } = broker
+  const { clients, groups, offsetChanges, offsets, store } = broker
+  const { consumerFilters, pops } = broker.feature(rocketmqModel)
   const { group, topic, queueId } = queue
   const existing = queueOffset < 0 ? undefined : store.queues.existing(topic, queueId)
   const storedMs = existing && (await store.search.storedMsAt(existing, queueOffset))

@@ -1,12 +1,12 @@
 import { MqError } from '../../../../base/errors.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
-import type { OffsetChange, PreviewedMove, QueueMove } from '../../../../protocol/body/offset-moves.ts'
-import type { OffsetTable } from '../../../../protocol/body/offset-table.ts'
-import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import type { OffsetChange, PreviewedMove, QueueMove } from '../../../../protocol/body/offset-moves.ts'
+import type { OffsetTable } from '../../../../protocol/body/offset-table.ts'
+import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 
 /** The target of an offset reset (INVOKE_BROKER_TO_RESET_OFFSET). */
 export interface ResetRequest {

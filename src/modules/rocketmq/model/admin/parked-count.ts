@@ -1,8 +1,9 @@
+import { ReportSlices } from '../../../../broker/admin/reports/report-page.ts'
+import type { Broker } from '../../../../broker/broker.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { QueueEntry } from '../../../../store/consume-queue/queue-entry.ts'
-import type { Broker } from '../../../../broker/broker.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import { isMarkerEntry } from '../transaction/resumed-messages.ts'
-import { ReportSlices } from '../../../../broker/admin/reports/report-page.ts'
 
 /** Counts the parked transactions that were not resumed. */
 export class ParkedCount {
@@ -34,7 +35,8 @@ export class ParkedCount {
   }
 
   #weightOf(entry: QueueEntry): number {
-    const { topics, transactions } = this.#broker
+    const { topics } = this.#broker
+    const { transactions } = this.#broker.feature(rocketmqModel)
     // a slave must not read the markers: it would keep them, and miss later ones when it becomes the master
     if (topics.isCopy) return isMarkerEntry(entry) ? -1 : 1
     return isMarkerEntry(entry) || transactions.resumed.has(entry.physicalOffset) ? 0 : 1

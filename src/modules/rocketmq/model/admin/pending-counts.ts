@@ -1,13 +1,14 @@
 import { WorkSlices } from '../../../../base/work-slices.ts'
+import { PendingRecords } from '../../../../broker/admin/pending-records.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { DeletionMarks, type MarkScope } from '../../../../broker/tables/metadata/deletion-marks.ts'
 import type { PendingCounts } from '../../../../protocol/body/pending-counts.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import type { PropertyScan } from '../../../../protocol/message/property-scan.ts'
 import { isRetryTopic, retryTopicOf, SystemTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
-import type { Broker } from '../../../../broker/broker.ts'
-import { DeletionMarks, type MarkScope } from '../../../../broker/tables/metadata/deletion-marks.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import { levelsOf } from './pending-delays.ts'
-import { PendingRecords } from '../../../../broker/admin/pending-records.ts'
 
 /** Limits of one request for delayed and parked messages, which have no counters. The time is below the tools' timeout. */
 const READS_MAX = 100_000
@@ -15,7 +16,8 @@ const READ_MS_MAX = 1000
 
 /** Counts the messages that the deletion of a topic, of a group, or of a group's retries of a topic would drop. */
 export async function countPending(broker: Broker, scope: MarkScope): Promise<PendingCounts> {
-  const { pops, role, store, timers, transactions } = broker
+  const { role, store, timers } = broker
+  const { pops, transactions } = broker.feature(rocketmqModel)
   const counts = { delayed: 0, half: 0, ...(await pops.retries.count(scope)) }
   const search = new Search(broker)
   for (const { queue, next } of await levelsOf(broker))
@@ -50,7 +52,9 @@ function kindIn({ group, topic }: MarkScope, properties: PropertyScan): 'delayed
   return isOfTopic && isDropped ? 'retries' : undefined
 }
 
-async function countOpen({ host, store, transactions }: Broker, topic: string): Promise<number> {
+async function countOpen(broker: Broker, topic: string): Promise<number> {
+  const { host, store } = broker
+  const { transactions } = broker.feature(rocketmqModel)
   const slices = new WorkSlices(host.clock, 8192)
   const deletedEnd = new DeletionMarks(store).ofDestination(topic)
   const { end } = store.log

@@ -1,15 +1,15 @@
+import { PendingRecords } from '../../../../broker/admin/pending-records.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { TimerKind } from '../../../../broker/send/timer/index/timer-entry.ts'
+import { recallKeyOf, recallKeysFor } from '../../../../broker/send/timer/recall-key.ts'
+import { timerEntryOf } from '../../../../broker/send/timer/timer-message.ts'
+import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
+import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import type { DelayCount, PendingDelay, PendingList } from '../../../../protocol/body/pending-messages.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
-import { DUE_PREFIX } from '../../../bridge/model/topics/host-topics.ts'
-import type { Broker } from '../../../../broker/broker.ts'
-import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
-import { TimerKind } from '../../../../broker/send/timer/index/timer-entry.ts'
-import { recallKeyOf, recallKeysFor } from '../../../../broker/send/timer/recall-key.ts'
-import { timerEntryOf } from '../../../../broker/send/timer/timer-message.ts'
-import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
-import { PendingRecords } from '../../../../broker/admin/pending-records.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 /** Records that a request reads at most, of levels and of timers each. */
 const LIST_READS_MAX = 10_000
@@ -59,11 +59,9 @@ export async function countDelays(
   isShown: (topic: string) => boolean,
 ): Promise<PendingList<DelayCount>> {
   const levels = await countLevels(broker)
-  const cancelledIn = (topic: string): number =>
-    topic.startsWith(DUE_PREFIX) ? broker.bridge.delays.sends.cancelledIn(topic).length : 0
   const counts = broker.timers
     .counts()
-    .waiting.map(({ count, topic }) => ({ topic, count: count - cancelledIn(topic) }))
+    .waiting.map(({ count, topic }) => ({ topic, count: count - broker.timers.cancelledIn(topic) }))
     .filter(({ count, topic }) => count > 0 && isShown(topic))
   const seen = new Set<string>()
   const isLast = ({ topic }: PendingDelay): boolean => isShown(topic) && seen.add(topic).size >= counts.length
@@ -130,7 +128,8 @@ async function firstOfLevels(
 
 /** The levels that have pending messages. */
 export async function levelsOf(broker: Broker): Promise<Level[]> {
-  const { delays, store } = broker
+  const { store } = broker
+  const { delays } = broker.feature(rocketmqModel)
   const progress = delays.progress()
   const levels: Level[] = []
   for (let level = 1; level <= store.delayLevels.levelMax; level++) {

@@ -1,8 +1,9 @@
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import type { PendingList, PendingTransaction } from '../../../../protocol/body/pending-messages.ts'
-import type { Broker } from '../../../../broker/broker.ts'
-import type { HalfMessage } from '../transaction/half-message.ts'
 import { PendingRecords } from '../../../../broker/admin/pending-records.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { PendingList, PendingTransaction } from '../../../../protocol/body/pending-messages.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
+import type { HalfMessage } from '../transaction/half-message.ts'
 
 /** Maximum number of open transactions that a request searches. */
 const SEARCHED_MAX = 200_000
@@ -42,10 +43,12 @@ export async function listTransactions(
 }
 
 async function search(
-  { host, transactions }: Broker,
+  broker: Broker,
   group: string | undefined,
   countMax: number,
 ): Promise<{ halves: HalfMessage[]; isPartial: boolean }> {
+  const { host } = broker
+  const { transactions } = broker.feature(rocketmqModel)
   const slices = new WorkSlices(host.clock, 8192)
   let halves: HalfMessage[] = []
   let searched = 0

@@ -1,15 +1,15 @@
 import { MqError } from '../../../../base/errors.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import type { MessageQuery } from '../../../../broker/admin/message-query.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { isHiddenCopy } from '../../../../broker/topics/retries/copy-filter.ts'
+import type { CopyRights, ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { decompressBody } from '../../../../protocol/message/message-body.ts'
 import { decodeMessage, encodeMessage, type MessageExt } from '../../../../protocol/message/message-codec.ts'
 import { PropertyName, propertiesText } from '../../../../protocol/message/message-properties.ts'
 import { type TraceLine, traceLinesOf } from '../../../../protocol/message/trace-record.ts'
 import { hasCopies } from '../../../../protocol/model/copy-topics.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
-import type { Broker } from '../../../../broker/broker.ts'
-import { isHiddenCopy } from '../../../../broker/topics/retries/copy-filter.ts'
-import type { CopyRights, ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
-import type { MessageQuery } from '../../../../broker/admin/message-query.ts'
 
 /** Larger bodies stay hidden. The limit bounds the work of a search and the size of its response. */
 const TRACE_BYTES_MAX = 192 * 1024

@@ -1,4 +1,5 @@
 import { MqError } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
 import type { ConsumeQueueData, ConsumeQueueRange } from '../../../../protocol/body/consume-queue-data.ts'
 import { javaHashCode } from '../../../../protocol/bytes/java-hash.ts'
 import { decodeMessage } from '../../../../protocol/message/message-codec.ts'
@@ -13,8 +14,8 @@ import {
   type QueueEntry,
 } from '../../../../store/consume-queue/queue-entry.ts'
 import type { MessageFilter } from '../../../../store/read/read-request.ts'
-import type { Broker } from '../../../../broker/broker.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 /** Maximum number of entries per response. */
 const ENTRIES_MAX = 4096
@@ -89,7 +90,8 @@ export class QueueRange {
 
   /** Returns the filter of a group. Undefined if the group gets no messages of the topic. */
   #filterOf(group: string, topic: string): MessageFilter | undefined {
-    const { clients, filters } = this.#broker
+    const { clients } = this.#broker
+    const { filters } = this.#broker.feature(rocketmqModel)
     const subscription = subscriptionOf(this.#broker, group, topic)
     if (!subscription) return undefined
     try {

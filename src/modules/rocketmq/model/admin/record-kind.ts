@@ -1,9 +1,9 @@
 import { whenLoaded } from '../../../../base/not-loaded.ts'
+import type { Broker } from '../../../../broker/broker.ts'
 import type { KindOfRecord } from '../../../../protocol/body/record-kind.ts'
 import { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { positionOf } from '../../../../store/consume-queue/queue-entry.ts'
-import type { Broker } from '../../../../broker/broker.ts'
 
 /** Finds what is at an offset of a queue, also if pulls do not return it. */
 export async function kindOfRecord(

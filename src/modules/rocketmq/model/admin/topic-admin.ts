@@ -1,8 +1,23 @@
 import { MqError } from '../../../../base/errors.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../../base/work-slices.ts'
+import { checkCompactable } from '../../../../broker/admin/compactable.ts'
+import { type Changing, isSameTable } from '../../../../broker/admin/definitions.ts'
+import type { NextTopic } from '../../../../broker/admin/shared-definitions.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { checkRecordTime } from '../../../../broker/retention/record-time-setting.ts'
+import { DELETED_RECORDS } from '../../../../broker/retention/retention-rule.ts'
+import type { SettingsChange, TopicState } from '../../../../broker/retention/topic-retention.ts'
+import { shuttingDown } from '../../../../broker/shutting-down.ts'
+import { shownSettings, withLocalMark } from '../../../../broker/tables/tier/local-topics.ts'
+import { storedMsAt } from '../../../../broker/topics/offsets/stored-time.ts'
+import { nextMapping } from '../../../../broker/topics/static/mapping-rules.ts'
 import type { TopicOffset, TopicStats } from '../../../../protocol/body/topic-stats.ts'
-import { alterAttributes, topicAttributeRules, withoutRepeated } from '../../../../protocol/model/attributes.ts'
+import {
+  alterAttributes,
+  topicAttributeRules,
+  withoutRepeated,
+} from '../../../../protocol/model/attributes.ts'
 import type { ChangeScope } from '../../../../protocol/model/change-scope.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import { isDlqTopic, isRetryTopic, SystemTopic } from '../../../../protocol/model/names.ts'
@@ -10,17 +25,7 @@ import { isValidPermission } from '../../../../protocol/model/permission.ts'
 import { physicalQueueCount, type QueueMapping } from '../../../../protocol/model/queue-mapping.ts'
 import { RESERVE_TIME } from '../../../../protocol/model/reserve-time.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../../../protocol/model/topic-config.ts'
-import type { Broker } from '../../../../broker/broker.ts'
-import { storedMsAt } from '../../../../broker/topics/offsets/stored-time.ts'
-import { checkRecordTime } from '../../../../broker/retention/record-time-setting.ts'
-import { DELETED_RECORDS } from '../../../../broker/retention/retention-rule.ts'
-import type { SettingsChange, TopicState } from '../../../../broker/retention/topic-retention.ts'
-import { shuttingDown } from '../../../../broker/shutting-down.ts'
-import { nextMapping } from '../../../../broker/topics/static/mapping-rules.ts'
-import { shownSettings, withLocalMark } from '../../../../broker/tables/tier/local-topics.ts'
-import { checkCompactable } from '../../../../broker/admin/compactable.ts'
-import { type Changing, isSameTable } from '../../../../broker/admin/definitions.ts'
-import type { NextTopic } from '../../../../broker/admin/shared-definitions.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 /** Few enough for a response in time, also if all their queues must be opened. */
 const ENDS_PER_PAGE = 2000
@@ -80,7 +85,8 @@ export class TopicAdmin {
    * @throws MqError invalidParameter
    */
   putStatic(wanted: TopicConfig, mapping: QueueMapping, isForced: boolean): void {
-    const { definitions, mappings, pulls, queries, settings, topics } = this.#broker
+    const { definitions, mappings, queries, settings, topics } = this.#broker
+    const { pulls } = this.#broker.feature(rocketmqModel)
     const { topicName } = wanted
     if (mapping.topic !== topicName || mapping.bname !== settings.brokerName)
       throw new MqError(

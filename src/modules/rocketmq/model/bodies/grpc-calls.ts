@@ -1,8 +1,8 @@
 import { MqError } from '../../../../base/errors.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { type PeerCall, RAW_RESULT } from '../../../../protocol/peer/peer-call.ts'
 import type { ForwardedCall } from './forwarded-call.ts'
 import { decodeGrpcRoute, encodeGrpcRoute, type GrpcRoute } from './grpc-route.ts'
-import { type PeerCall, RAW_RESULT } from '../../../../protocol/peer/peer-call.ts'
 
 export interface RouteQuery {
   readonly topic: string

@@ -1,10 +1,22 @@
+import { type MessageModel, messageModels } from '../../../../protocol/body/heartbeat-data.ts'
+import {
+  type MessageRequestMode,
+  messageRequestModes,
+} from '../../../../protocol/body/message-request-mode.ts'
 import type { FastJson, FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
-import { CLIENT_BODY_BYTES_MAX, type JsonBody, JsonFields, readText } from '../../../../protocol/json/json-fields.ts'
+import {
+  CLIENT_BODY_BYTES_MAX,
+  type JsonBody,
+  JsonFields,
+  readText,
+} from '../../../../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../../../../protocol/json/lazy-json.ts'
-import { type MessageQueue, messageQueueJson, readMessageQueue } from '../../../../protocol/model/message-queue.ts'
-import { type MessageModel, messageModels } from '../../../../protocol/body/heartbeat-data.ts'
-import { type MessageRequestMode, messageRequestModes } from '../../../../protocol/body/message-request-mode.ts'
+import {
+  type MessageQueue,
+  messageQueueJson,
+  readMessageQueue,
+} from '../../../../protocol/model/message-queue.ts'
 
 /** Asks the broker which queues a client should consume: the body of QUERY_ASSIGNMENT. */
 export interface AssignmentQuery {

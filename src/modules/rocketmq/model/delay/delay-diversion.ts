@@ -1,9 +1,9 @@
+import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { Diversion, Divert } from '../../../../broker/topics/message/diversion.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { Diversion, Divert } from '../../../../broker/topics/message/diversion.ts'
-import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
 
 /** Properties that request a timer. They are removed from a message with a delay level. */
 export const TIMER_REQUESTS: ReadonlySet<string> = new Set([

@@ -1,6 +1,10 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
+import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
+import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
+import type { BrokerCounters } from '../../../../broker/topics/stats/broker-counters.ts'
+import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
@@ -9,10 +13,6 @@ import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue
 import type { MessageStore } from '../../../../store/message-store.ts'
 import { FoundRecords } from '../../../../store/read/found-records.ts'
 import type { MessageReader } from '../../../../store/read/message-reader.ts'
-import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
-import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
-import type { BrokerCounters } from '../../../../broker/topics/stats/broker-counters.ts'
-import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import { DelayProgress } from './delay-progress.ts'
 import { dueTimesOf, loadDueTimes } from './due-times.ts'
 
@@ -176,7 +176,7 @@ export class DelayLevelQueue implements AppendWaiter {
     const status = this.#reader.read(this.#queue, request)
     if (status === 'loading') this.#load(() => this.#reader.load())
     else if (status === 'FOUND') {
-      this.#store.appendIfHoldingLog('timer', () => this.#copyFound(dueEnd))
+      this.#store.withPriority(this.#store.priorityIfHoldingLog('timer'), () => this.#copyFound(dueEnd))
       if (this.#waitMs !== undefined && progress.next === dueEnd) this.#sleep(this.#waitMs)
       else if (progress.next < this.#queue.maxOffset) this.#runAgain()
     } else if (status === 'NO_MATCHED_MESSAGE') this.#skip(this.#reader.nextBeginOffset)

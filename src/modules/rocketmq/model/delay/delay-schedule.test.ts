@@ -10,7 +10,8 @@ import { SystemTopic } from '../../../../protocol/model/names.ts'
 import { CQ_ENTRY_BYTES } from '../../../../store/consume-queue/queue-entry.ts'
 import { writeAll } from '../../../../store/files/file-sequence.ts'
 import { TEST_START_MS, testHost } from '../../../../store/test-kit/test-store.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const SNAPSHOT = '/store/config/delayOffset.json'
 
@@ -29,23 +30,23 @@ function writeSnapshot(disk: Disk, text: string | undefined): void {
   for (const path of [SNAPSHOT, `${SNAPSHOT}.bak`]) if (disk.statSync(path)) disk.unlinkSync(path)
 }
 
-function faultyBroker(): { test: BrokerFixture; disk: FaultyDisk } {
+function faultyBroker(): { test: ModuleFixture; disk: FaultyDisk } {
   const clock = new VirtualClock(TEST_START_MS)
   const disk = new FaultyDisk({ clock })
-  return { test: BrokerFixture.open({ host: testHost(disk, clock) }), disk }
+  return { test: ModuleFixture.open({ host: testHost(disk, clock) }), disk }
 }
 
 /** Restarts the broker after kill -9: the disk has only what was written to the kernel. */
-function killed(disk: FaultyDisk, atMs: number): { test: BrokerFixture; disk: FaultyDisk } {
+function killed(disk: FaultyDisk, atMs: number): { test: ModuleFixture; disk: FaultyDisk } {
   const after = disk.afterProcessKill()
-  return { test: BrokerFixture.open({ host: testHost(after, new VirtualClock(atMs)) }), disk: after }
+  return { test: ModuleFixture.open({ host: testHost(after, new VirtualClock(atMs)) }), disk: after }
 }
 
 /** A broker with delayed messages, for random faults. */
 class DelayRun {
   /** Due time of each message, by its body. */
   readonly dueMs = new Map<string, number>()
-  test: BrokerFixture
+  test: ModuleFixture
   #disk: FaultyDisk
 
   private constructor(disk: FaultyDisk, clock: VirtualClock) {
@@ -97,14 +98,14 @@ class DelayRun {
     await this.test.clock.settle()
   }
 
-  #open(clock: VirtualClock): BrokerFixture {
-    return BrokerFixture.open({ host: testHost(this.#disk, clock), store: { delayLevels: '1s 2s 5s' } })
+  #open(clock: VirtualClock): ModuleFixture {
+    return ModuleFixture.open({ host: testHost(this.#disk, clock), store: { delayLevels: '1s 2s 5s' } })
   }
 }
 
 describe('DelaySchedule', () => {
   it('delivers a message after the delay of its level, not earlier', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders')
     await test.send({ topic: 'orders', queueId: 2, body: 'later', properties: { DELAY: '3', TAGS: 'A' } })
     await test.clock.advance(10_000)
@@ -118,7 +119,7 @@ describe('DelaySchedule', () => {
   })
 
   it('is not early by a fraction of a millisecond either', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders', 1)
     await test.clock.advance(0.9)
     for (const properties of [{ DELAY: '1' }, { TIMER_DELAY_MS: '1000' }])
@@ -134,7 +135,7 @@ describe('DelaySchedule', () => {
   })
 
   it('counts the delay from the arrival of a message, even in a long turn', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders', 1)
     test.put({ topic: 'orders', queueId: 0, body: 'first of its turn' })
     test.clock.pass(300)
@@ -152,7 +153,7 @@ describe('DelaySchedule', () => {
   })
 
   it('treats a level above the highest as the highest, and 0 or no level as no delay [sweep]', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders')
     await test.send({ topic: 'orders', body: 'highest', properties: { DELAY: '99' } })
     await test.send({ topic: 'orders', body: 'none', properties: { DELAY: '0' } })
@@ -164,7 +165,7 @@ describe('DelaySchedule', () => {
   })
 
   it('keeps the order of a level, and delivers many messages that are due at the same time [sweep]', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders', 1)
     const sent = Array.from({ length: 3000 }, (_, i) => `m${i}`)
     for (const body of sent) test.put({ topic: 'orders', body, properties: { DELAY: '1' } })
@@ -174,7 +175,7 @@ describe('DelaySchedule', () => {
   })
 
   it('delivers a message in its millisecond, and the following ones together, at most twelve milliseconds late', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders', 1)
     for (let i = 0; i < 20; i++) {
       await test.send({ topic: 'orders', properties: { DELAY: '1' } })
@@ -190,7 +191,7 @@ describe('DelaySchedule', () => {
   })
 
   it('delivers the same messages together while others are being sent [sweep]', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders', 1)
     for (let i = 0; i < 700; i++) {
       await test.send({ topic: 'orders', properties: { DELAY: '1' } })
@@ -288,10 +289,10 @@ describe('DelaySchedule', () => {
     for (const snapshot of [undefined, '{"offsetTable":{1:5},"logOffset":0}']) {
       const taken = first.disk.afterProcessKill()
       writeSnapshot(taken, snapshot)
-      const test = BrokerFixture.open({ host: testHost(taken, new VirtualClock(TEST_START_MS + 60_000)) })
+      const test = ModuleFixture.open({ host: testHost(taken, new VirtualClock(TEST_START_MS + 60_000)) })
       await test.clock.advance(2000)
       assert.equal((await test.bodies('orders')).length, 20, `after ${snapshot}`)
-      assert.deepEqual(test.broker.delays.progress().get(1), { next: 20, end: 20 })
+      assert.deepEqual(test.broker.feature(rocketmqModel).delays.progress().get(1), { next: 20, end: 20 })
       await test.close()
     }
   })
@@ -304,7 +305,7 @@ describe('DelaySchedule', () => {
     await test.close()
     const before = readSnapshot(disk)
     assert.match(before, /1:1/)
-    const slow = BrokerFixture.make({ host: testHost(disk, new VirtualClock(TEST_START_MS + 60_000)) })
+    const slow = ModuleFixture.make({ host: testHost(disk, new VirtualClock(TEST_START_MS + 60_000)) })
     await slow.clock.advance(60_000)
     assert.equal(readSnapshot(disk), before)
     slow.broker.open()
@@ -325,7 +326,7 @@ describe('DelaySchedule', () => {
       await first.test.send({ topic: 'orders', body: 'a', properties: { DELAY: '1' } })
       const disk = first.disk.afterProcessKill()
       writeSnapshot(disk, snapshot)
-      const test = BrokerFixture.open({ host: testHost(disk, new VirtualClock(TEST_START_MS)) })
+      const test = ModuleFixture.open({ host: testHost(disk, new VirtualClock(TEST_START_MS)) })
       await test.send({ topic: 'orders', body: 'b', properties: { DELAY: '1' } })
       await test.clock.advance(2000)
       assert.deepEqual(await test.bodies('orders'), expected, snapshot)
@@ -334,11 +335,11 @@ describe('DelaySchedule', () => {
   })
 
   it('begins at 0 in a log that was emptied', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     const { disk } = test.host
     await test.close()
     writeSnapshot(disk, '{"offsetTable":{1:7},"logOffset":5000}')
-    const again = BrokerFixture.open({ host: testHost(disk) })
+    const again = ModuleFixture.open({ host: testHost(disk) })
     again.topic('orders', 1)
     await again.send({ topic: 'orders', body: 'm', properties: { DELAY: '1' } })
     await again.clock.advance(1001)
@@ -368,7 +369,7 @@ describe('DelaySchedule', () => {
   })
 
   it('skips a message that can never be delivered, RocketMQ issue #4226', async () => {
-    const test = BrokerFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
+    const test = ModuleFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
     test.topic('orders', 1)
     const properties = { DELAY: '1', UNIQ_KEY: 'id', own: 'x'.repeat(31_600) }
     for (const body of ['a', 'b']) test.put({ topic: 'orders', body, properties })
@@ -378,7 +379,7 @@ describe('DelaySchedule', () => {
     test.put({ topic: 'orders', body: 'c', properties: { DELAY: '1' } })
     await test.clock.advance(1001)
     assert.deepEqual(await test.bodies('orders'), ['a', 'b', 'c'])
-    assert.deepEqual(test.broker.delays.progress().get(1), { next: 5, end: 5 })
+    assert.deepEqual(test.broker.feature(rocketmqModel).delays.progress().get(1), { next: 5, end: 5 })
     await test.close()
   })
 
@@ -471,7 +472,7 @@ describe('DelaySchedule', () => {
   })
 
   it('uses the configured levels', async () => {
-    const test = BrokerFixture.open({ store: { delayLevels: '3s 1m' } })
+    const test = ModuleFixture.open({ store: { delayLevels: '3s 1m' } })
     test.topic('orders', 1)
     for (const level of [1, 2, 3])
       test.put({ topic: 'orders', body: `l${level}`, properties: { DELAY: `${level}` } })
@@ -484,7 +485,7 @@ describe('DelaySchedule', () => {
   })
 
   it('needs little memory when many large messages are due at the same time [sweep]', async () => {
-    const test = BrokerFixture.open({
+    const test = ModuleFixture.open({
       store: { commitLogFileBytes: 64 * 1024 * 1024, cacheBytesMax: 8 * 1024 * 1024 },
     })
     test.topic('orders', 1)
@@ -526,7 +527,7 @@ describe('DelaySchedule', () => {
   })
 
   it('delivers messages at once that a clock set back would delay forever', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders', 1)
     await test.send({ topic: 'orders', body: 'm', properties: { DELAY: '1' } })
     test.clock.setWallMs(test.clock.nowMs() - 3_600_000)

@@ -1,6 +1,13 @@
 import type { Clock, Logger } from '../../../../base/host.ts'
 import { lowestOf } from '../../../../base/lists.ts'
 import type { Scope } from '../../../../base/scope.ts'
+import { forEachCopied } from '../../../../broker/send/copied-records.ts'
+import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
+import { UnmarkedCopies } from '../../../../broker/send/unmarked-copies.ts'
+import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
+import type { MetadataTable } from '../../../../broker/tables/metadata/metadata.ts'
+import type { BrokerCounters } from '../../../../broker/topics/stats/broker-counters.ts'
+import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import {
   type DelayOffsets,
   decodeDelayOffsets,
@@ -9,17 +16,14 @@ import {
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { type JsonBody, JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-scan.ts'
-import { DATA_VERSION_ZERO, type DataVersion, nextDataVersion } from '../../../../protocol/model/data-version.ts'
+import {
+  DATA_VERSION_ZERO,
+  type DataVersion,
+  nextDataVersion,
+} from '../../../../protocol/model/data-version.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
-import type { MetadataTable } from '../../../../broker/tables/metadata/metadata.ts'
-import { forEachCopied } from '../../../../broker/send/copied-records.ts'
-import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
-import { UnmarkedCopies } from '../../../../broker/send/unmarked-copies.ts'
-import type { BrokerCounters } from '../../../../broker/topics/stats/broker-counters.ts'
-import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import { DelayLevelQueue } from './delay-level-queue.ts'
 
 const SNAPSHOT_INTERVAL_MS = 5000

@@ -4,10 +4,11 @@ import { runToEnd } from '../../../../base/steps.ts'
 import { tagSubscription } from '../../../../protocol/model/subscription-data.ts'
 import { parseTagExpression } from '../../../../protocol/model/tag-expression.ts'
 import { CompiledSql } from '../../../../protocol/sql/compiled-sql.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { TestPops } from '../../test-kit/test-pops.ts'
 import { PLAIN_PULL } from '../pull/message-puller.ts'
 import { messagesOf } from '../pull/pulls.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
-import { TestPops } from '../../test-kit/test-pops.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 /** Takes a quarter of the steps of a turn for each message. */
 const HEAVY = `${"b CONTAINS 'x' OR ".repeat(104)}hit = 'yes'`
@@ -16,7 +17,7 @@ const HEAVY_PER_TURN = 4
 const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
 
 function setUp(t: TestContext) {
-  const test = BrokerFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
+  const test = ModuleFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
   t.after(() => test.close())
   test.topic('orders', 1)
   const matches = t.mock.method(CompiledSql.prototype, 'matches')
@@ -33,10 +34,9 @@ function setUp(t: TestContext) {
   const consume = (group: string, subscription: string, got: string[] = [], queueOffset = 0): string[] => {
     const filter = { hasSubscription: true, subscription, expressionType: 'SQL92' }
     const place = { topic: 'orders', queueId: 0, queueOffset, countMax: 32, bytesMax: 1e6 }
-    test.broker.pulls.pull(
-      { ...PLAIN_PULL, ...filter, ...place, connectionId: Number(group), group },
-      10_000,
-      {
+    test.broker
+      .feature(rocketmqModel)
+      .pulls.pull({ ...PLAIN_PULL, ...filter, ...place, connectionId: Number(group), group }, 10_000, {
         peer: { ...peer, id: Number(group) },
         permit: undefined,
         pulled: (_, status, result) => {
@@ -46,8 +46,7 @@ function setUp(t: TestContext) {
           test.clock.endOfTurn(() => consume(group, subscription, got, nextBeginOffset))
         },
         failed: ({ kind }) => got.push(kind),
-      },
-    )
+      })
     return got
   }
   /** Runs turns until `isDone`. Returns the most evaluations of the heavy filter in one of them. */
@@ -82,14 +81,14 @@ describe('the budget of filters', () => {
     const [, waiting] = ['1', '2'].map((group) => consume(group, HEAVY))
     assert.deepEqual([...consume('3', LIGHT)], ['m10', 'm20', 'm30'])
     assert.equal(heavyCount(), HEAVY_PER_TURN)
-    t.mock.method(test.broker.pulls, 'pull', () => undefined)
-    test.broker.refuseWaiting()
+    t.mock.method(test.broker.feature(rocketmqModel).pulls, 'pull', () => undefined)
+    test.broker.lifecycle.refuseWaiting()
     await test.clock.settle()
     assert.deepEqual(waiting, ['busy'])
   })
 
   it('compiles only some filters of a huge heartbeat, and the others at their first use', (t) => {
-    const { consumerFilters } = setUp(t).test.broker
+    const { consumerFilters } = setUp(t).test.broker.feature(rocketmqModel)
     const subscriptions = Array.from({ length: 20 }, (_, index) => ({
       ...tagSubscription(`t${index}`, parseTagExpression('*'), 1n),
       expressionType: 'SQL92',
@@ -109,7 +108,7 @@ describe('the budget of filters', () => {
     const told: string[] = []
     for (const [group, waitMs] of [['a', 0] as const, ['b', 10_000] as const]) {
       const { request } = new TestPops(test, { group, expressionType: 'SQL92', expression: HEAVY })
-      test.broker.popRequests.pop(request, waitMs, {
+      test.broker.feature(rocketmqModel).popRequests.pop(request, waitMs, {
         peer,
         permit: undefined,
         popped: ({ queues }) => told.push(`${group} ${queues[0]?.queueOffsets}`),

@@ -1,15 +1,19 @@
 import type { Clock, Logger } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { Steps } from '../../../../base/steps.ts'
+import type {
+  BrokerFeature,
+  ReplicaKind,
+  Takeover,
+} from '../../../../broker/tables/lifecycle/broker-feature.ts'
+import type { StoredTable } from '../../../../broker/tables/metadata/metadata.ts'
+import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
 import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
 import { ContradictionWatch } from '../../../../broker/topics/clients/contradiction-watch.ts'
 import { RebalanceNotices } from '../../../../broker/topics/clients/rebalance-notices.ts'
 import type { ConsumerFilters } from '../filter/consumer-filters.ts'
-import type { BrokerFeature, ReplicaKind, Takeover } from '../../../../broker/tables/lifecycle/broker-feature.ts'
 import type { PreviousLockHolders } from '../locks/previous-lock-holders.ts'
 import type { QueueLocks } from '../locks/queue-locks.ts'
-import type { StoredTable } from '../../../../broker/tables/metadata/metadata.ts'
-import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
 import type { Pulls } from '../pull/pulls.ts'
 
 const INTERVAL_MS = 10_000

@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 describe('GroupMembers', () => {
   it('commits only offsets of the queue, and only for the holder of its lock', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
-    const { locks, members, offsets } = test.broker
+    const { offsets } = test.broker
+    const { locks, members } = test.broker.feature(rocketmqModel)
     const queue = { topic: 'orders', queueId: 0 }
     test.topic('orders', 1)
     for (let i = 0; i < 3; i++) await test.send(queue)

@@ -1,19 +1,20 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Clock, Logger } from '../../../../base/host.ts'
 import type { Steps } from '../../../../base/steps.ts'
-import type { ConsumerData, HeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
-import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
-import type { MessageStore } from '../../../../store/message-store.ts'
+import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
+import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
 import type { Client } from '../../../../broker/topics/clients/consumer-group.ts'
 import type { GroupClaims } from '../../../../broker/topics/clients/group-claims.ts'
-import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
-import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
 import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { LateReaders } from '../../../../broker/topics/offsets/late-readers.ts'
 import type { OffsetQueries } from '../../../../broker/topics/offsets/offset-queries.ts'
 import type { ReadersAhead } from '../../../../broker/topics/offsets/readers-ahead.ts'
-import type { MessageRetry } from '../retry/message-retry.ts'
+import { ensureRetryTopic } from '../../../../broker/topics/retries/retry-topic.ts'
+import type { ConsumerData, HeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
+import type { MessageStore } from '../../../../store/message-store.ts'
+import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
 
 interface Parts {
   readonly clock: Clock
@@ -21,7 +22,7 @@ interface Parts {
   readonly clients: ClientRegistry
   readonly groups: SubscriptionGroupTable
   readonly claims: GroupClaims
-  readonly retry: MessageRetry
+  readonly topics: TopicTable
   readonly commitGuard: OffsetCommitGuard
   readonly queries: OffsetQueries
   readonly readersAhead: ReadersAhead
@@ -91,10 +92,10 @@ export class GroupMembers {
 
   /** Whether a group may consume. Creates the group and its retry topic if that is allowed. */
   #mayConsume({ groupName, unitMode }: ConsumerData, refusals: MqError[]): boolean {
-    const { groups, claims, retry } = this.#parts
+    const { groups, claims, topics } = this.#parts
     if (!groups.get(groupName) && !groups.mayCreate(groupName)) return false
     try {
-      retry.retryTopic(claims.claim(groupName), unitMode)
+      ensureRetryTopic(topics, claims.claim(groupName), unitMode)
     } catch (error) {
       // one group must not keep the other groups of the client from consuming
       if (!(error instanceof MqError)) throw error

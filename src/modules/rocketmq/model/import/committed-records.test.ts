@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { FILE_BYTES, queueOf, TestRetention } from '../../../../broker/test-kit/test-retention.ts'
 import { decodeMessages } from '../../../../protocol/message/message-codec.ts'
 import { recordsIn } from '../../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
-import { FILE_BYTES, queueOf, TestRetention } from '../../../../broker/test-kit/test-retention.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import { CommittedRecords } from './committed-records.ts'
 
 const COUNT = 40
@@ -42,7 +43,7 @@ async function readAfterDamage(
 
 describe('the source of an import', () => {
   it('leaves out the timers, delayed messages and retries of a deleted topic, and reports no loss', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     const { broker, clock } = test
     const request = { group: 'g', delayLevel: 1, reconsumeTimesMax: 16, isUnitMode: false }
     for (const body of ['old', 'new']) {
@@ -50,7 +51,10 @@ describe('the source of an import', () => {
       await test.send({ topic, body, properties: { TIMER_DELAY_SEC: '50' } })
       await test.send({ topic, body, properties: { DELAY: '4' } })
       const physicalOffset = await test.send({ topic, body })
-      await clock.advanceUntilSettled(broker.retry.sendBack({ ...request, physicalOffset }), 1000)
+      await clock.advanceUntilSettled(
+        broker.feature(rocketmqModel).retry.sendBack({ ...request, physicalOffset }),
+        1000,
+      )
       await clock.advance(2000)
       if (body === 'old') broker.deletions.deleteTopic(topic)
     }

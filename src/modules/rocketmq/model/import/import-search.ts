@@ -1,5 +1,7 @@
 import { firstIndexAsync } from '../../../../base/first-index.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
 import type {
   ImportedOffset,
   OffsetOutcome,
@@ -17,8 +19,6 @@ import { PropertyScan } from '../../../../protocol/message/property-scan.ts'
 import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { groupOfTopic, isRetryTopic } from '../../../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
-import type { Broker } from '../../../../broker/broker.ts'
-import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
 
 /** After this time a request ends with what it has, well within the timeout of the command. */
 const REQUEST_MS_MAX = 1000

@@ -1,4 +1,8 @@
 import { MqError } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import type { CopyChanges } from '../../../../broker/send/message-copier.ts'
+import { timerOutMsAt } from '../../../../broker/send/timer/timer-message.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { IMPORT_ENTRIES_MAX } from '../../../../protocol/body/import-bodies.ts'
 import { IMPORTED, importMarkText, NO_OWN } from '../../../../protocol/message/import-mark.ts'
 import { COPIED_FROM } from '../../../../protocol/message/message-copy.ts'
@@ -9,10 +13,6 @@ import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pending-appends.ts'
-import type { Broker } from '../../../../broker/broker.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { CopyChanges } from '../../../../broker/send/message-copier.ts'
-import { timerOutMsAt } from '../../../../broker/send/timer/timer-message.ts'
 
 /** The queue that gets messages, as the import has left it. */
 interface ImportQueue extends TopicQueue {

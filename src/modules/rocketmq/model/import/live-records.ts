@@ -1,11 +1,11 @@
-import { PropertyName } from '../../../../protocol/message/message-properties.ts'
-import { type RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
-import { isRetryTopic, SystemTopic } from '../../../../protocol/model/names.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { DeletionMarks } from '../../../../broker/tables/metadata/deletion-marks.ts'
 import { isPrivateRecord } from '../../../../broker/topics/retries/copy-origins.ts'
 import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
 import { propertiesOf } from '../../../../broker/topics/retries/retry-record.ts'
+import { PropertyName } from '../../../../protocol/message/message-properties.ts'
+import { type RecordScan, recordsIn } from '../../../../protocol/message/record-scan.ts'
+import { isRetryTopic, SystemTopic } from '../../../../protocol/model/names.ts'
 
 /**
  * Returns records of a topic without private ones, and those that a deletion has dropped.

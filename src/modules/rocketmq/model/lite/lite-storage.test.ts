@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { HeapBudget } from '../../../../base/heap-budget.ts'
 import { testSettings } from '../../../../broker/test-kit/broker-fixture.ts'
-import { LiteFixture } from '../../test-kit/test-lite.ts'
 import { cleanLog, sortEarly } from '../../../../broker/test-kit/test-reclaim.ts'
+import { LiteFixture } from '../../test-kit/test-lite.ts'
 import { type Change, Family } from './index/family.ts'
 
 const numbered = (letter: string, count: number, from = 0): string[] =>

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { decodeMessage } from '../../../../protocol/message/message-codec.ts'
 import { INVISIBLE_MS, LiteFixture } from '../../test-kit/test-lite.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const textsOf = (popped: readonly { text: string }[]): string[] => popped.map(({ text }) => text)
 
@@ -45,7 +46,11 @@ describe('consumers of lite topics', () => {
     await f.send('a0', 'a1')
     f.lite.flights.suspend((await f.pop())[0] ?? assert.fail(), 500)
     assert.deepEqual(await f.pop(), [])
-    await f.settled(f.test.broker.deadLetter((await f.pop({ countMax: 1, waitMs: 600 }))[0] ?? assert.fail()))
+    await f.settled(
+      f.test.broker
+        .feature(rocketmqModel)
+        .deadLetter((await f.pop({ countMax: 1, waitMs: 600 }))[0] ?? assert.fail()),
+    )
     assert.deepEqual([await f.test.bodies('%DLQ%g'), await f.drain()], [['a0'], ['a1']])
   })
 

@@ -1,6 +1,6 @@
 import type { Estimates } from '../../../../base/heap-budget.ts'
-import { isLiteParent, liteRulesOf } from '../../../../protocol/model/lite-attributes.ts'
 import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
+import { isLiteParent, liteRulesOf } from '../../../../protocol/model/lite-attributes.ts'
 import type { ConsumeParts } from './consume/consume-parts.ts'
 import { Flights } from './consume/flights.ts'
 import { LightPops } from './consume/light-pops.ts'

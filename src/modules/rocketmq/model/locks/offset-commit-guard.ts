@@ -1,7 +1,7 @@
 import type { Clock } from '../../../../base/host.ts'
-import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
 import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { PreviousLockHolders } from './previous-lock-holders.ts'
 import type { QueueLocks } from './queue-locks.ts'
 

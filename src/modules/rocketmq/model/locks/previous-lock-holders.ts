@@ -1,8 +1,8 @@
+import { KeyedTable } from '../../../../broker/tables/metadata/keyed-table.ts'
+import type { TableCodec } from '../../../../broker/tables/metadata/table-codec.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../../../../protocol/json/lazy-json.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
-import { KeyedTable } from '../../../../broker/tables/metadata/keyed-table.ts'
-import type { TableCodec } from '../../../../broker/tables/metadata/table-codec.ts'
 import { LOCK_MS_MAX } from './queue-locks.ts'
 
 /**

@@ -1,7 +1,7 @@
 import { HeapBudget } from '../../../../base/heap-budget.ts'
 import { forEachInSteps, runToEnd, type Steps } from '../../../../base/steps.ts'
-import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import { checkClientId } from '../../../../broker/topics/clients/client-registry.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 
 /**
  * Locks expire if they are not renewed for this long (RebalanceLockManager

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { runToEnd } from '../../../../base/steps.ts'
+import { TEST_POP_SETTINGS } from '../../../../broker/test-kit/broker-fixture.ts'
 import { prettyFastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
-import { BrokerFixture, TEST_POP_SETTINGS } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import { MessageRequestModes } from './message-request-modes.ts'
 
 const setting = { topic: 'orders', consumerGroup: 'billing', mode: 'POP', popShareQueueNum: 2 } as const
@@ -10,8 +12,8 @@ const setting = { topic: 'orders', consumerGroup: 'billing', mode: 'POP', popSha
 describe('MessageRequestModes', () => {
   it('returns the mode set for a group and topic, or the default', async () => {
     const pop = { ...TEST_POP_SETTINGS, defaultMessageRequestMode: 'POP' } as const
-    const test = BrokerFixture.open({ settings: { pop } })
-    const { requestModes } = test.broker
+    const test = ModuleFixture.open({ settings: { pop } })
+    const { requestModes } = test.broker.feature(rocketmqModel)
     assert.deepEqual(requestModes.of('orders', 'billing'), { ...setting, popShareQueueNum: -1 })
     assert.equal(requestModes.of('%RETRY%billing', 'billing').mode, 'PULL', 'retry topics are always pulled')
     assert.throws(() => requestModes.set(setting), { kind: 'topicNotExist' })
@@ -24,19 +26,21 @@ describe('MessageRequestModes', () => {
   })
 
   it('creates no group if autoCreateSubscriptionGroup is off', async () => {
-    const test = BrokerFixture.open({ settings: { autoCreateSubscriptionGroup: false } })
+    const test = ModuleFixture.open({ settings: { autoCreateSubscriptionGroup: false } })
     test.topic('orders')
-    assert.throws(() => test.broker.requestModes.set(setting), { kind: 'groupNotExist' })
+    assert.throws(() => test.broker.feature(rocketmqModel).requestModes.set(setting), {
+      kind: 'groupNotExist',
+    })
     await test.close()
   })
 
   it('is the same after replaying its journal and after reading its file', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('orders')
     test.broker.groups.forUse('billing')
     const lines: string[] = []
-    test.broker.requestModes.table.onChange = (line) => lines.push(line)
-    test.broker.requestModes.set(setting)
+    test.broker.feature(rocketmqModel).requestModes.table.onChange = (line) => lines.push(line)
+    test.broker.feature(rocketmqModel).requestModes.set(setting)
     const { groups, settings, topics } = test.broker
     const replayed = new MessageRequestModes({
       settings,
@@ -49,7 +53,11 @@ describe('MessageRequestModes', () => {
       hasTopic: (name) => topics.get(name) !== undefined,
       groups,
     })
-    runToEnd(read.table.prepare(prettyFastJsonBytes(test.broker.requestModes.table.content())))()
+    runToEnd(
+      read.table.prepare(
+        prettyFastJsonBytes(test.broker.feature(rocketmqModel).requestModes.table.content()),
+      ),
+    )()
     for (const each of [replayed, read]) assert.deepEqual(each.of('orders', 'billing'), setting)
     await test.close()
   })

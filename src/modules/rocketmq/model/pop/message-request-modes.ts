@@ -1,4 +1,9 @@
 import { MqError } from '../../../../base/errors.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
+import { KeyedTable } from '../../../../broker/tables/metadata/keyed-table.ts'
+import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
+import type { TableCodec } from '../../../../broker/tables/metadata/table-codec.ts'
 import {
   decodeMessageRequestMode,
   decodeMessageRequestModeTable,
@@ -8,11 +13,6 @@ import {
 } from '../../../../protocol/body/message-request-mode.ts'
 import { isLmqName, parseLightName } from '../../../../protocol/model/lite-names.ts'
 import { isRetryTopic } from '../../../../protocol/model/names.ts'
-import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
-import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
-import { KeyedTable } from '../../../../broker/tables/metadata/keyed-table.ts'
-import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
-import type { TableCodec } from '../../../../broker/tables/metadata/table-codec.ts'
 
 /** End of the line of a deleted setting. Earlier versions ignore this field, and keep the setting. */
 const DELETED = ',"isDeleted":true}'

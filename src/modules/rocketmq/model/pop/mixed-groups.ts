@@ -1,12 +1,13 @@
-import { allocateAveragely } from '../../../../protocol/model/allocate-queues.ts'
-import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
 import type { ConsumerGroup } from '../../../../broker/topics/clients/consumer-group.ts'
+import { allocateAveragely } from '../../../../protocol/model/allocate-queues.ts'
+import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import type { MessageRequestModes } from './message-request-modes.ts'
 
 /** Returns a group if some of its members pull queues of this topic, which pops must then leave to them. */
 export function groupWithPullers(
-  { clients, requestModes }: { readonly clients: ClientRegistry; readonly requestModes: MessageRequestModes },
+  clients: ClientRegistry,
+  requestModes: MessageRequestModes,
   name: string,
   topic: string,
 ): ConsumerGroup | undefined {

@@ -5,8 +5,9 @@ import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { TEST_START_MS, testHost } from '../../../../store/test-kit/test-store.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { type TestHeld, TestPops } from '../../test-kit/test-pops.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const INVISIBLE_MS = 1000
 
@@ -211,7 +212,7 @@ class CrashRun {
   }
 
   static open(disk: FaultyDisk, clock: VirtualClock): TestPops {
-    const test = BrokerFixture.open({ host: testHost(disk, clock), store: { commitLogFileBytes: 32 * 1024 } })
+    const test = ModuleFixture.open({ host: testHost(disk, clock), store: { commitLogFileBytes: 32 * 1024 } })
     if (!test.broker.topics.get('orders')) test.topic('orders', 2)
     test.broker.groups.forUse('billing')
     return new TestPops(test, { invisibleMs: INVISIBLE_MS })
@@ -302,7 +303,12 @@ describe('pops from a broker that crashes', () => {
         const copyAt = copy(...given)
         if (writesLeft === undefined) {
           writesLeft = write ?? 0
-          broker.pops.pop(broker.pops.popper.begin({ ...pops.request, countMax: 1 }), () => undefined)
+          broker
+            .feature(rocketmqModel)
+            .pops.pop(
+              broker.feature(rocketmqModel).pops.popper.begin({ ...pops.request, countMax: 1 }),
+              () => undefined,
+            )
         }
         return copyAt
       }
@@ -348,7 +354,7 @@ describe('pops from a broker whose machine loses power', () => {
         const disk = new FaultyDisk({ clock })
         // offsets are synced after 5 s, the log after 4.9 and 5.6 s
         const store = { commitLogFileBytes: 32 * 1024, flushIntervalMs: 700 }
-        const test = BrokerFixture.open({ host: testHost(disk, clock), store })
+        const test = ModuleFixture.open({ host: testHost(disk, clock), store })
         test.topic('orders', 1)
         for (const body of ['a', 'b', 'c']) await test.send({ topic: 'orders', body })
         await clock.advance(popMs)
@@ -356,7 +362,7 @@ describe('pops from a broker whose machine loses power', () => {
         await clock.advance(5200 - popMs)
         const left = disk.afterPowerLoss(outcome, new SeededRandom(popMs))
         const host = testHost(left, new VirtualClock(clock.nowMs()))
-        const again = new TestPops(BrokerFixture.open({ host, store }))
+        const again = new TestPops(ModuleFixture.open({ host, store }))
         const first = await again.bodies({ invisibleMs: 600_000 })
         if (!first.includes('a')) hidden++
         await again.test.clock.advance(61_000)

@@ -1,17 +1,17 @@
 import { MqError } from '../../../../base/errors.ts'
-import { withoutAlias } from './pop-alias.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
+import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
+import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
+import type { QueueViews } from '../../../../broker/topics/view/queue-views.ts'
 import { ORDER_REVIVE_QUEUE_ID } from '../../../../protocol/message/pop-handle.ts'
 import { ownOffsetOf, RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { poppedTopicOf } from '../../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
-import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
-import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
-import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
-import type { QueueViews } from '../../../../broker/topics/view/queue-views.ts'
 import { redeliveryCopyOf } from './check-points/redelivery-copy.ts'
 import type { HeldMessage, PopAcks } from './pop-acks.ts'
+import { withoutAlias } from './pop-alias.ts'
 
 interface Parts {
   readonly settings: BrokerSettings

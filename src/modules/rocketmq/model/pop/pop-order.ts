@@ -1,5 +1,8 @@
 import { highestOf } from '../../../../base/lists.ts'
 import type { Steps } from '../../../../base/steps.ts'
+import type { MetadataTable } from '../../../../broker/tables/metadata/metadata.ts'
+import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
+import type { JsonBody } from '../../../../protocol/json/json-fields.ts'
 import {
   type ConsumerOrderTable,
   consumerOrderTableJson,
@@ -8,9 +11,6 @@ import {
   encodeOrderInfo,
   type OrderInfo,
 } from '../bodies/consumer-order-info.ts'
-import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
-import type { JsonBody } from '../../../../protocol/json/json-fields.ts'
-import type { MetadataTable } from '../../../../broker/tables/metadata/metadata.ts'
 
 /** A queue, and a group that consumes it. */
 export interface GroupQueue {

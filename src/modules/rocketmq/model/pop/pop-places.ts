@@ -1,10 +1,10 @@
 import type { Clock, Random } from '../../../../base/host.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
 import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { Role } from '../../../../broker/role.ts'
 import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
-import type { Role } from '../../../../broker/role.ts'
 import type { Place, Pop, PopRequest, PopResult } from './pop-request.ts'
 import { FEW_QUEUES, type UnreadQueues } from './unread-queues.ts'
 

@@ -1,6 +1,6 @@
-import type { MessageFilter } from '../../../../store/read/read-request.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
+import type { MessageFilter } from '../../../../store/read/read-request.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'
 
 /** A pop request, as a gateway passes it on (docs/protocol/requests.md#pop). */

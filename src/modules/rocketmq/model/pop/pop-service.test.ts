@@ -3,15 +3,17 @@ import { describe, it } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
+import type { PopSettings } from '../../../../broker/pop-settings.ts'
+import { TEST_POP_SETTINGS } from '../../../../broker/test-kit/broker-fixture.ts'
 import { encodePopAck, encodePopCheckPoint } from '../../../../protocol/body/pop-check-point.ts'
 import { TEST_START_MS, testHost } from '../../../../store/test-kit/test-store.ts'
-import type { PopSettings } from '../../../../broker/pop-settings.ts'
-import { BrokerFixture, TEST_POP_SETTINGS } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { TestPops } from '../../test-kit/test-pops.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 /** Opens a broker with messages m0, m1, ... in one queue, and a group that pops them. */
-async function setUp(count = 3, options: Parameters<typeof BrokerFixture.open>[0] = {}): Promise<TestPops> {
-  const test = BrokerFixture.open({ store: { commitLogFileBytes: 64 * 1024 }, ...options })
+async function setUp(count = 3, options: Parameters<typeof ModuleFixture.open>[0] = {}): Promise<TestPops> {
+  const test = ModuleFixture.open({ store: { commitLogFileBytes: 64 * 1024 }, ...options })
   test.topic('orders', 1)
   test.broker.groups.forUse('billing')
   for (let i = 0; i < count; i++)
@@ -92,8 +94,8 @@ describe('PopService', () => {
       await Promise.allSettled([pops.ack(first), pops.pop(ordered)])
       hasCrashed = disk.hasCrashed
       const host = testHost(disk.afterProcessKill(), new VirtualClock(clock.nowMs()))
-      const { broker } = BrokerFixture.open({ host, store: { commitLogFileBytes: 64 * 1024 } })
-      const taken = broker.pops.order.table.get('orders@billing')?.get(0)?.queueOffsets
+      const { broker } = ModuleFixture.open({ host, store: { commitLogFileBytes: 64 * 1024 } })
+      const taken = broker.feature(rocketmqModel).pops.order.table.get('orders@billing')?.get(0)?.queueOffsets
       outcomes.add(`offset ${broker.offsets.find('billing', 'orders')?.get(0)}, counts ${taken}`)
     }
     assert.deepEqual([...outcomes], ['offset 0, counts 0', 'offset 1, counts 1'])
@@ -107,7 +109,7 @@ describe('PopService', () => {
       assert.deepEqual(await pops.bodies({ isOrdered }), ['m0'])
       await pops.test.close()
       const host = testHost(disk.afterProcessKill(), new VirtualClock(TEST_START_MS - 3_600_000))
-      const again = new TestPops(BrokerFixture.open({ host, store: { commitLogFileBytes: 64 * 1024 } }))
+      const again = new TestPops(ModuleFixture.open({ host, store: { commitLogFileBytes: 64 * 1024 } }))
       await again.test.clock.advance(9_900)
       assert.deepEqual(await again.bodies({ isOrdered }), [])
       await again.test.clock.advance(400)
@@ -243,7 +245,7 @@ describe('PopService', () => {
 
   it('rejects invalid requests', async () => {
     const pops = await setUp(1)
-    const { acks, popper } = pops.test.broker.pops
+    const { acks, popper } = pops.test.broker.feature(rocketmqModel).pops
     const refused: [Partial<TestPops['request']>, string][] = [
       [{ countMax: 33 }, 'invalidParameter'],
       [{ topic: 'nothing' }, 'topicNotExist'],
@@ -287,7 +289,7 @@ describe('PopService', () => {
         disk.corrupt('/store/commitlog/00000000000000000000', (places[index] ?? 0) + 4 * (index % 2), 0x10)
       const after = testHost(disk.afterProcessKill(), new VirtualClock(TEST_START_MS + 60_000))
       const again = new TestPops(
-        BrokerFixture.open({ store: { commitLogFileBytes: 64 * 1024 }, host: after }),
+        ModuleFixture.open({ store: { commitLogFileBytes: 64 * 1024 }, host: after }),
       )
       await again.test.clock.advance(1000)
       const rest = ['m0', 'm1', 'm2', 'm3', 'm4'].filter((_, index) => !damaged.includes(index))
@@ -321,7 +323,7 @@ describe('PopService', () => {
     test.broker.offsets.of('billing', 'orders').commit(0, 3)
     await test.clock.settle()
     await test.close()
-    const again = BrokerFixture.open({ host: test.host, store: { commitLogFileBytes: 64 * 1024 } })
+    const again = ModuleFixture.open({ host: test.host, store: { commitLogFileBytes: 64 * 1024 } })
     const place = { group: 'billing', topic: 'orders', queueId: 0, startOffset: 0 }
     const popTimeMs = again.clock.nowMs() - 9_000
     const point = { ...place, popTimeMs, invisibleMs: 10_000, queueOffsets: [0, 1, 2] }
@@ -378,12 +380,12 @@ describe('PopService', () => {
   })
 
   it('peeks at no more messages than fit in a response', async () => {
-    const test = BrokerFixture.open({ store: { commitLogFileBytes: 4 * 1024 * 1024 } })
+    const test = ModuleFixture.open({ store: { commitLogFileBytes: 4 * 1024 * 1024 } })
     test.topic('orders', 4)
     for (let queueId = 0; queueId < 4; queueId++)
       test.put({ topic: 'orders', queueId, body: 'x'.repeat(200_000) })
     await test.clock.settle()
-    const { popper } = test.broker.pops
+    const { popper } = test.broker.feature(rocketmqModel).pops
     const request = { group: 'billing', queueId: -1, countMax: 32, isOrdered: false, attemptId: undefined }
     const result = popper.startQuery({ request, topic: test.broker.topics.require('orders') })
     popper.peek(request, result)
@@ -427,7 +429,7 @@ describe('PopService', () => {
   })
 
   it('creates no revive log until a group pops', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     assert.equal(test.broker.store.queues.existing('rmq_sys_REVIVE_LOG_TestCluster', 0), undefined)
     await test.close()
   })

@@ -5,29 +5,28 @@ import type { Clock, Logger, Random, Timer } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { StepRunner } from '../../../../base/steps.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
-import { withoutAlias } from './pop-alias.ts'
-import { SystemGroup } from '../../../../protocol/model/names.ts'
-import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
-import type { MessageStore } from '../../../../store/message-store.ts'
 import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
-import type { GroupClaims } from '../../../../broker/topics/clients/group-claims.ts'
-import type { FilterBudget } from '../filter/filter-budget.ts'
-import type { FilterSelection } from '../filter/filter-selection.ts'
+import type { TopicPolicies } from '../../../../broker/retention/topic-policies.ts'
+import type { Role } from '../../../../broker/role.ts'
+import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
 import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
 import type { Metadata } from '../../../../broker/tables/metadata/metadata.ts'
 import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
 import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { GroupClaims } from '../../../../broker/topics/clients/group-claims.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../../../../broker/topics/offsets/offset-queries.ts'
-import type { TopicPolicies } from '../../../../broker/retention/topic-policies.ts'
-import type { MessageRetry } from '../retry/message-retry.ts'
 import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
-import type { Role } from '../../../../broker/role.ts'
-import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
 import type { BrokerCounters } from '../../../../broker/topics/stats/broker-counters.ts'
 import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import type { QueueViews } from '../../../../broker/topics/view/queue-views.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
+import { SystemGroup } from '../../../../protocol/model/names.ts'
+import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
+import type { MessageStore } from '../../../../store/message-store.ts'
+import type { FilterBudget } from '../filter/filter-budget.ts'
+import type { FilterSelection } from '../filter/filter-selection.ts'
+import type { MessageRetry } from '../retry/message-retry.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'
 import { DurableTrims } from './check-points/durable-trims.ts'
 import { ForeignCheckPoints } from './check-points/foreign-check-points.ts'
@@ -39,6 +38,7 @@ import { UnloggedPops } from './check-points/unlogged-pops.ts'
 import { MessagePopper } from './message-popper.ts'
 import { PendingRetries } from './pending-retries.ts'
 import { PopAcks } from './pop-acks.ts'
+import { withoutAlias } from './pop-alias.ts'
 import { PopDeadLetters } from './pop-dead-letters.ts'
 import { type GroupQueue, PopOrder } from './pop-order.ts'
 import type { Pop, PopResult } from './pop-request.ts'
@@ -356,11 +356,6 @@ export class PopService implements BrokerFeature {
     return (
       this.#parts.offsets.find(group, topic)?.activity.wasPopped || this.order.table.has(`${topic}@${group}`)
     )
-  }
-
-  /** Whether clients of a group hold messages of a queue. */
-  isHolding(offsets: GroupTopicState, queueId: number): boolean {
-    return this.heldCount(offsets, queueId) > 0
   }
 
   /** Number of messages of a queue that clients of a group hold. */

@@ -1,9 +1,9 @@
 import { pushAll } from '../../../../base/lists.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
 import type { MessageRequestModeSetting } from '../../../../protocol/body/message-request-mode.ts'
-import type { AssignmentQuery, MessageQueueAssignment } from '../bodies/query-assignment.ts'
 import { allocateStrategies } from '../../../../protocol/model/allocate-queues.ts'
 import { compareMessageQueues, type MessageQueue } from '../../../../protocol/model/message-queue.ts'
+import type { AssignmentQuery, MessageQueueAssignment } from '../bodies/query-assignment.ts'
 
 /** Names of the strategies that a broker can assign queues by (QueryAssignmentProcessor). */
 const STRATEGIES = ['AVG', 'AVG_BY_CIRCLE']

@@ -1,13 +1,13 @@
 import { MqError } from '../../../../base/errors.ts'
-import { PropertyName } from '../../../../protocol/message/message-properties.ts'
-import { groupOfTopic } from '../../../../protocol/model/names.ts'
-import { ONE_QUEUE } from '../../../../protocol/model/topic-config.ts'
+import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
 import type { Divert } from '../../../../broker/topics/message/diversion.ts'
-import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import { isRedriven } from '../../../../broker/topics/retries/redriven-letters.ts'
 import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
+import { PropertyName } from '../../../../protocol/message/message-properties.ts'
+import { groupOfTopic } from '../../../../protocol/model/names.ts'
+import { ONE_QUEUE } from '../../../../protocol/model/topic-config.ts'
 
 interface Parts {
   readonly clients: ClientRegistry

@@ -4,10 +4,12 @@ import type { DiskOp } from '../../../../base/host/simulated/disk-faults.ts'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
+import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { JOURNAL_FOLDER } from '../../../../store/files/store-layout.ts'
 import type { FlushDiskType } from '../../../../store/store-settings.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { type TestHeld, TestPops } from '../../test-kit/test-pops.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const isJournalSync = ({ kind, path }: DiskOp): boolean =>
   kind === 'datasync' && path.includes(`${JOURNAL_FOLDER.path}/`)
@@ -17,7 +19,7 @@ class Stage extends TestPops {
   readonly disk: FaultyDisk
 
   constructor(disk: FaultyDisk, clock: VirtualClock, isOrdered: boolean, flushDiskType: FlushDiskType) {
-    super(BrokerFixture.open({ host: testHost(disk, clock), store: { flushDiskType } }), { isOrdered })
+    super(ModuleFixture.open({ host: testHost(disk, clock), store: { flushDiskType } }), { isOrdered })
     this.disk = disk
   }
 
@@ -40,7 +42,7 @@ class Stage extends TestPops {
 
   /** Pops a message, and calls back at the moment of the response. */
   begin(done: () => void): void {
-    const { pops } = this.test.broker
+    const { pops } = this.test.broker.feature(rocketmqModel)
     pops.pop(pops.popper.begin({ ...this.request, countMax: 1 }), done)
   }
 

@@ -1,15 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { TestPops } from '../../test-kit/test-pops.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import type { PopRequest } from './pop-request.ts'
 
 function setUp(t: TestContext, request: Partial<PopRequest> = {}) {
-  const test = BrokerFixture.open({ store: { commitLogFileBytes: 64 * 1024 } })
+  const test = ModuleFixture.open({ store: { commitLogFileBytes: 64 * 1024 } })
   t.after(() => test.close())
   const topic = test.topic('orders', 200)
   const pops = new TestPops(test, request)
-  const { popper } = test.broker.pops
+  const { popper } = test.broker.feature(rocketmqModel).pops
   const query = { request: pops.request, topic }
   return {
     test,

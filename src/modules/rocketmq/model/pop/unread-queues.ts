@@ -1,8 +1,8 @@
-import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
-import type { ArrivalSource, ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { QueueView } from '../../../../broker/topics/view/queue-view.ts'
+import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
+import type { ArrivalSource, ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 
 /** Pops look at each queue of a topic that has at most this many. */
 export const FEW_QUEUES = 64

@@ -1,7 +1,7 @@
-import { retryTopicOf } from '../../../../protocol/model/names.ts'
-import { hiddenCopyError } from '../../../../broker/topics/retries/copy-filter.ts'
-import type { MessageRetry } from '../retry/message-retry.ts'
 import type { Role } from '../../../../broker/role.ts'
+import { hiddenCopyError } from '../../../../broker/topics/retries/copy-filter.ts'
+import { retryTopicOf } from '../../../../protocol/model/names.ts'
+import type { MessageRetry } from '../retry/message-retry.ts'
 import type { PullRequest } from './message-puller.ts'
 
 /**

@@ -1,13 +1,13 @@
 import type { Clock } from '../../../../base/host.ts'
+import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
+import type { ConsumerOffsets, GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 import {
   type SubscriptionData,
   sqlSubscription,
   tagSubscription,
 } from '../../../../protocol/model/subscription-data.ts'
 import { parseTagExpression, SUBSCRIBE_ALL } from '../../../../protocol/model/tag-expression.ts'
-import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
 import { isTagType } from '../filter/filter-selection.ts'
-import type { ConsumerOffsets, GroupTopicState } from '../../../../broker/topics/offsets/consumer-offsets.ts'
 
 /**
  * Stores the filter of a pull or pop as the group's subscription. Consumers that send their filter

@@ -1,14 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
+import { testHost, testSettings } from '../../../../broker/test-kit/broker-fixture.ts'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
 import { SUBSCRIBE_ALL } from '../../../../protocol/model/tag-expression.ts'
-import { BrokerFixture, testHost, testSettings } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import { PLAIN_PULL, type PullRequest } from './message-puller.ts'
 import { messagesOf, type PullWaiter } from './pulls.ts'
 
 /** Opens a broker with a topic of one queue, and collects the results of pulls. */
-function setUp(t: TestContext, test = BrokerFixture.open()) {
+function setUp(t: TestContext, test = ModuleFixture.open()) {
   t.after(() => test.close())
   test.topic('orders', 1)
   const told: string[] = []
@@ -38,7 +40,9 @@ function setUp(t: TestContext, test = BrokerFixture.open()) {
     }
     const filter = { hasSubscription: true, subscription: tags, expressionType: 'TAG' }
     const place = { topic: 'orders', queueId: 0, queueOffset, countMax: 32, bytesMax: 1e6 }
-    test.broker.pulls.pull({ ...PLAIN_PULL, ...filter, ...place, connectionId, group: 'g' }, waitMs, waiter)
+    test.broker
+      .feature(rocketmqModel)
+      .pulls.pull({ ...PLAIN_PULL, ...filter, ...place, connectionId, group: 'g' }, waitMs, waiter)
   }
   return { test, told, pull, room, kept }
 }
@@ -106,9 +110,9 @@ describe('Pulls', () => {
   it('of a closed connection are dropped, and all others are rejected once at a stop', async (t) => {
     const { test, told, pull } = setUp(t)
     for (const connectionId of [1, 2, 2, 3]) pull(connectionId, 0, 10_000)
-    test.broker.pulls.forget(2)
-    test.broker.refuseWaiting()
-    test.broker.refuseWaiting()
+    test.broker.feature(rocketmqModel).pulls.forget(2)
+    test.broker.lifecycle.refuseWaiting()
+    test.broker.lifecycle.refuseWaiting()
     assert.deepEqual(told.sort(), ['1 busy', '3 busy'])
     assert.throws(
       () => pull(1, 0, 0),
@@ -118,13 +122,13 @@ describe('Pulls', () => {
 
   it('that still read from the disk while the broker stops are rejected instead of held', async (t) => {
     const host = testHost()
-    const before = BrokerFixture.open({ host })
+    const before = ModuleFixture.open({ host })
     before.topic('orders', 1)
     for (let i = 0; i < 50; i++) await before.send({ topic: 'orders', properties: { TAGS: 'other' } })
     await before.close()
-    const { test, told, pull } = setUp(t, BrokerFixture.open({ host }))
+    const { test, told, pull } = setUp(t, ModuleFixture.open({ host }))
     pull(1, 0, 10_000, 'wanted')
-    test.broker.refuseWaiting()
+    test.broker.lifecycle.refuseWaiting()
     await test.clock.settle()
     assert.deepEqual(told, ['1 busy'])
   })
@@ -133,13 +137,13 @@ describe('Pulls', () => {
 /** Opens a slave that has copied `count` messages of a queue, and collects the results of pulls. */
 async function setUpSlave(t: TestContext, { count = 3, isMasterUp = true, slaveReadEnable = true } = {}) {
   const host = testHost()
-  const before = BrokerFixture.open({ host })
+  const before = ModuleFixture.open({ host })
   before.topic('orders', 1)
   for (let i = 0; i < count; i++) await before.send({ topic: 'orders', body: `${i}` })
   before.broker.groups.put(subscriptionGroupConfig('g', { whichBrokerWhenConsumeSlowly: 2 }))
   await before.close()
   const settings = { isSlave: true, slaveReadEnable }
-  const test = BrokerFixture.open({ host, settings })
+  const test = ModuleFixture.open({ host, settings })
   t.after(() => test.close())
   test.broker.replication = { isMasterUp, status: () => assert.fail() }
   const told: string[] = []
@@ -155,7 +159,7 @@ async function setUpSlave(t: TestContext, { count = 3, isMasterUp = true, slaveR
     const filter = { hasSubscription: true, subscription: SUBSCRIBE_ALL, expressionType: 'TAG' }
     const place = { topic: 'orders', queueId: 0, queueOffset, countMax: 32, bytesMax: 1e6 }
     const request = { ...PLAIN_PULL, ...filter, ...place, connectionId: 1, group: 'g', commitOffset }
-    test.broker.pulls.pull(request, waitMs, waiter)
+    test.broker.feature(rocketmqModel).pulls.pull(request, waitMs, waiter)
   }
   return { test, told, pull }
 }
@@ -208,7 +212,7 @@ describe('Pulls of a group that is far behind', () => {
   it('suggest the broker of its settings if slaves may be read', async (t) => {
     for (const slaveReadEnable of [true, false]) {
       const readLimits = { ...testSettings().readLimits, hotDistanceBytes: 500 }
-      const test = BrokerFixture.open({ settings: { slaveReadEnable }, store: { readLimits } })
+      const test = ModuleFixture.open({ settings: { slaveReadEnable }, store: { readLimits } })
       t.after(() => test.close())
       test.topic('orders', 1)
       test.broker.groups.put(subscriptionGroupConfig('g', { brokerId: 0, whichBrokerWhenConsumeSlowly: 2 }))
@@ -217,14 +221,14 @@ describe('Pulls of a group that is far behind', () => {
       for (const queueOffset of [0, 9, 10]) {
         const filter = { hasSubscription: true, subscription: SUBSCRIBE_ALL, expressionType: 'TAG' }
         const place = { topic: 'orders', queueId: 0, queueOffset, countMax: 1, bytesMax: 1e6 }
-        const pull = test.broker.puller.begin({
+        const pull = test.broker.feature(rocketmqModel).puller.begin({
           ...PLAIN_PULL,
           ...filter,
           ...place,
           connectionId: 1,
           group: 'g',
         })
-        test.broker.puller.read(pull)
+        test.broker.feature(rocketmqModel).puller.read(pull)
         next.push(pull.nextBrokerId)
       }
       assert.deepEqual(next, slaveReadEnable ? [2, 0, 0] : [0, 0, 0])
@@ -238,12 +242,14 @@ describe('a pull that overtakes its heartbeat', () => {
     const pull = (connectionId: number, changes: Partial<PullRequest> = {}, waitMs = 15_000): void => {
       const peer = { id: connectionId, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
       const place = { topic: 'orders', queueId: 0, queueOffset: 0, countMax: 32, bytesMax: 1e6 }
-      test.broker.pulls.pull({ ...PLAIN_PULL, ...place, connectionId, group: 'g', ...changes }, waitMs, {
-        peer,
-        permit: undefined,
-        pulled: (_, status) => told.push(`${connectionId} ${status}`),
-        failed: ({ kind }) => told.push(`${connectionId} ${kind}`),
-      })
+      test.broker
+        .feature(rocketmqModel)
+        .pulls.pull({ ...PLAIN_PULL, ...place, connectionId, group: 'g', ...changes }, waitMs, {
+          peer,
+          permit: undefined,
+          pulled: (_, status) => told.push(`${connectionId} ${status}`),
+          failed: ({ kind }) => told.push(`${connectionId} ${kind}`),
+        })
     }
     return { test, told, pull }
   }
@@ -271,8 +277,8 @@ describe('a pull that overtakes its heartbeat', () => {
     for (let count = 0; count < 1024; count++) pull(1)
     assert.throws(() => pull(1), { kind: 'subscriptionNotExist' })
     pull(2)
-    test.broker.connectionClosed(1)
-    test.broker.refuseWaiting()
+    test.broker.lifecycle.connectionClosed(1)
+    test.broker.lifecycle.refuseWaiting()
     await test.clock.advance(1000)
     assert.deepEqual(told, ['2 busy'])
   })

@@ -3,15 +3,16 @@ import { describe, it, type TestContext } from 'node:test'
 import { cleanReason, reasonOf } from '../../../../protocol/message/dead-letter-reason.ts'
 import { copyFields } from '../../../../protocol/message/message-copy.ts'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { TestPops } from '../../test-kit/test-pops.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import type { MessageRetry } from './message-retry.ts'
 
 const [RETRY, DLQ] = ['%RETRY%billing', '%DLQ%billing']
 const INHERITED = { TERN_DLQ_CAUSE: 'denied', TERN_DLQ_REASON: 'inherited' }
 
-function opened(t: TestContext): BrokerFixture {
-  const test = BrokerFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
+function opened(t: TestContext): ModuleFixture {
+  const test = ModuleFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
   t.after(() => test.close())
   for (const name of ['orders', RETRY, DLQ]) test.topic(name, 1)
   test.broker.groups.put({ ...subscriptionGroupConfig('billing'), retryMaxTimes: 0 })
@@ -19,19 +20,19 @@ function opened(t: TestContext): BrokerFixture {
 }
 
 async function sendBack(
-  test: BrokerFixture,
+  test: ModuleFixture,
   given: Partial<Parameters<MessageRetry['sendBack']>[0]>,
   properties: Record<string, string> = INHERITED,
 ): Promise<void> {
   const physicalOffset = await test.send({ topic: 'orders', properties })
   const request = { group: 'billing', delayLevel: 0, reconsumeTimesMax: undefined, isUnitMode: false }
   await Promise.all([
-    test.broker.retry.sendBack({ ...request, physicalOffset, ...given }),
+    test.broker.feature(rocketmqModel).retry.sendBack({ ...request, physicalOffset, ...given }),
     test.clock.settle(),
   ])
 }
 
-async function reasons(test: BrokerFixture): Promise<string[]> {
+async function reasons(test: ModuleFixture): Promise<string[]> {
   return (await test.messages(DLQ)).map(({ properties }) =>
     Object.keys(INHERITED)
       .flatMap((name) => properties.get(name) ?? [])
@@ -83,7 +84,10 @@ describe('the cause of a dead letter', () => {
     await test.clock.advance(700)
     for (const isOrdered of [false, true])
       for (const held of (await pops.pop({ isOrdered })) ?? [])
-        await Promise.all([test.broker.pops.deadLetters.move(held), test.clock.settle()])
+        await Promise.all([
+          test.broker.feature(rocketmqModel).pops.deadLetters.move(held),
+          test.clock.settle(),
+        ])
     assert.deepEqual(await reasons(test), ['unacknowledged', 'rejected', 'ordered'])
   })
 

@@ -9,14 +9,15 @@ import { SystemTopic } from '../../../../protocol/model/names.ts'
 import { subscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
 import { TEST_START_MS, testHost } from '../../../../store/test-kit/test-store.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const HOUR_MS = 3_600_000
 const RETRY = '%RETRY%billing'
 const DLQ = '%DLQ%billing'
 
-function opened(t: { after(fn: () => Promise<void>): void }): BrokerFixture {
-  const test = BrokerFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
+function opened(t: { after(fn: () => Promise<void>): void }): ModuleFixture {
+  const test = ModuleFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
   t.after(() => test.close())
   test.topic('orders', 1)
   test.broker.groups.put(subscriptionGroupConfig('billing'))
@@ -25,18 +26,18 @@ function opened(t: { after(fn: () => Promise<void>): void }): BrokerFixture {
 
 /** Sends a message back like a client without settings of its own. */
 async function sendBack(
-  test: BrokerFixture,
+  test: ModuleFixture,
   physicalOffset: number,
   parts: { group?: string; delayLevel?: number; reconsumeTimesMax?: number } = {},
 ): Promise<string> {
   const given = { group: 'billing', delayLevel: 0, reconsumeTimesMax: undefined, isUnitMode: false, ...parts }
-  const result = test.broker.retry.sendBack({ physicalOffset, ...given })
+  const result = test.broker.feature(rocketmqModel).retry.sendBack({ physicalOffset, ...given })
   await Promise.allSettled([result, test.clock.settle()])
   return result
 }
 
 /** Returns the messages in the group's retry topic. */
-async function retried(test: BrokerFixture): Promise<MessageExt[]> {
+async function retried(test: ModuleFixture): Promise<MessageExt[]> {
   return test.messages(RETRY)
 }
 
@@ -47,7 +48,7 @@ describe('MessageRetry', () => {
     for (const atMs of [4600, 4950]) {
       const clock = new VirtualClock(TEST_START_MS)
       const disk = new FaultyDisk({ clock })
-      const test = BrokerFixture.open({ host: testHost(disk, clock), store })
+      const test = ModuleFixture.open({ host: testHost(disk, clock), store })
       test.topic('orders', 1)
       const at = await test.send({ topic: 'orders', body: 'm' })
       await clock.advance(atMs)
@@ -55,7 +56,7 @@ describe('MessageRetry', () => {
       test.broker.offsets.of('billing', 'orders').commit(0, 1)
       await clock.advance(5200 - atMs)
       const host = testHost(disk.afterPowerLoss('lost', new SeededRandom(1)), new VirtualClock(clock.nowMs()))
-      const again = BrokerFixture.open({ host, store })
+      const again = ModuleFixture.open({ host, store })
       assert.equal(again.broker.offsets.find('billing', 'orders')?.get(0), 1)
       await again.clock.advance(11_000)
       assert.deepEqual(await again.bodies(RETRY), ['m'])
@@ -66,7 +67,7 @@ describe('MessageRetry', () => {
   it('rejects the request if the disk has not confirmed the message [sweep]', async () => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
-    const test = BrokerFixture.open({ host: testHost(disk, clock), store: { flushDiskType: 'SYNC_FLUSH' } })
+    const test = ModuleFixture.open({ host: testHost(disk, clock), store: { flushDiskType: 'SYNC_FLUSH' } })
     test.topic('orders', 1)
     const at = await test.send({ topic: 'orders', body: 'm' })
     const works = disk.fail(({ kind, path }) => kind === 'datasync' && path.includes('/commitlog/'), 'EIO')
@@ -189,7 +190,7 @@ describe('MessageRetry', () => {
   })
 
   it('runs its checks in RocketMQ’s order', async (t) => {
-    const closed = BrokerFixture.open({
+    const closed = ModuleFixture.open({
       settings: { brokerPermission: 4, autoCreateSubscriptionGroup: false },
     })
     t.after(() => closed.close())
@@ -218,7 +219,7 @@ describe('MessageRetry', () => {
   it('rejects the request if the log is not writable', async (t) => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
-    const test = BrokerFixture.open({ host: testHost(disk, clock) })
+    const test = ModuleFixture.open({ host: testHost(disk, clock) })
     t.after(() => test.close())
     test.topic('orders', 1)
     const at = await test.send({ topic: 'orders' })
@@ -239,7 +240,7 @@ describe('MessageRetry', () => {
     const deathKey = 'Owner@orders@billing@SEND_BACK_TO_DLQ'
     assert.equal(test.broker.stats.find('SNDBCK2DLQ_TIMES', deathKey), undefined)
     await sendBack(test, at, { delayLevel: -1 })
-    test.broker.retry.topicForSend(RETRY)
+    test.broker.feature(rocketmqModel).retry.topicForSend(RETRY)
     await test.send({ topic: RETRY, properties: { RETRY_TOPIC: 'orders' }, reconsumeTimes: 17 })
     assert.equal(test.broker.stats.find('SNDBCK2DLQ_TIMES', deathKey)?.statsMinute.sum, 2)
   })
@@ -265,7 +266,7 @@ describe('a message that a client sends to a retry topic', () => {
 
   it('is delayed while it has retries left, and becomes a dead letter afterwards', async (t) => {
     const test = opened(t)
-    test.broker.retry.topicForSend(RETRY)
+    test.broker.feature(rocketmqModel).retry.topicForSend(RETRY)
     await test.send({ topic: RETRY, body: 'again', properties, reconsumeTimes: 16 })
     await test.send({
       topic: RETRY,
@@ -288,9 +289,11 @@ describe('a message that a client sends to a retry topic', () => {
 
   it('becomes a dead letter if the group consumes in order, since it has retried locally', async (t) => {
     const test = opened(t)
-    test.broker.retry.topicForSend(RETRY)
+    test.broker.feature(rocketmqModel).retry.topicForSend(RETRY)
     const lock = (): unknown =>
-      test.broker.locks.lock('billing', 'c', [{ topic: 'orders', queueId: 0 }], test.clock.nowMs())
+      test.broker
+        .feature(rocketmqModel)
+        .locks.lock('billing', 'c', [{ topic: 'orders', queueId: 0 }], test.clock.nowMs())
     lock()
     await test.send({ topic: RETRY, body: 'held', properties, reconsumeTimes: 1 })
     await test.clock.advance(60_001)
@@ -301,13 +304,13 @@ describe('a message that a client sends to a retry topic', () => {
 
   it('creates retry and dead-letter topics with one queue', async (t) => {
     const test = opened(t)
-    assert.equal(test.broker.retry.topicForSend(DLQ).config.readQueueNums, 1)
-    assert.equal(test.broker.retry.topicForSend(RETRY).config.readQueueNums, 1)
+    assert.equal(test.broker.feature(rocketmqModel).retry.topicForSend(DLQ).config.readQueueNums, 1)
+    assert.equal(test.broker.feature(rocketmqModel).retry.topicForSend(RETRY).config.readQueueNums, 1)
   })
 })
 
-async function startedAt(nowMs: number, disk: FaultyDisk): Promise<BrokerFixture> {
-  const test = BrokerFixture.open({ host: testHost(disk, new VirtualClock(nowMs)) })
+async function startedAt(nowMs: number, disk: FaultyDisk): Promise<ModuleFixture> {
+  const test = ModuleFixture.open({ host: testHost(disk, new VirtualClock(nowMs)) })
   await test.clock.settle()
   return test
 }
@@ -316,7 +319,7 @@ async function startedAt(nowMs: number, disk: FaultyDisk): Promise<BrokerFixture
  * Sends back all messages that a consumer has not received yet.
  * @param consumed next offset of the consumer, by topic
  */
-async function sendAllBack(test: BrokerFixture, consumed: Map<string, number>): Promise<void> {
+async function sendAllBack(test: ModuleFixture, consumed: Map<string, number>): Promise<void> {
   for (const topic of ['orders', RETRY]) {
     const messages = await test.messages(topic)
     for (const message of messages.slice(consumed.get(topic) ?? 0)) {
@@ -348,7 +351,7 @@ describe('retries when the broker is killed', () => {
       const timesMax = 3
       const clock = new VirtualClock(TEST_START_MS)
       let disk = new FaultyDisk({ clock })
-      let test = BrokerFixture.open({ host: testHost(disk, clock) })
+      let test = ModuleFixture.open({ host: testHost(disk, clock) })
       test.topic('orders', 1)
       test.broker.groups.put(subscriptionGroupConfig('billing', { retryMaxTimes: timesMax }))
       await test.send({ topic: 'orders', body: 'm0' })

@@ -1,6 +1,26 @@
 import { MqError } from '../../../../base/errors.ts'
 import type { Clock, Random } from '../../../../base/host.ts'
 import { whenLoaded } from '../../../../base/not-loaded.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { CopyChanges, MessageCopier } from '../../../../broker/send/message-copier.ts'
+import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
+import type { Topic, TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
+import { OF_EARLIER_FAILURE } from '../../../../broker/topics/message/added-properties.ts'
+import { appendOutcome } from '../../../../broker/topics/message/append-promise.ts'
+import type { Diversion } from '../../../../broker/topics/message/diversion.ts'
+import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
+import {
+  DIVERTED_PROPERTIES_BYTES_MAX,
+  type StoredProperties,
+} from '../../../../broker/topics/message/stored-properties.ts'
+import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
+import { originalTopicOf } from '../../../../broker/topics/retries/copy-origins.ts'
+import { keepOffsetId } from '../../../../broker/topics/retries/kept-ids.ts'
+import { isRedriven, isRestored } from '../../../../broker/topics/retries/redriven-letters.ts'
+import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
+import { ensureRetryTopic } from '../../../../broker/topics/retries/retry-topic.ts'
+import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import {
   consumerCauseOf,
   type DeadLetterCause,
@@ -12,36 +32,18 @@ import { decodeMessage, type MessageExt } from '../../../../protocol/message/mes
 import { offsetMessageIdText } from '../../../../protocol/message/message-id.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { RecordScan } from '../../../../protocol/message/record-scan.ts'
-import { TopicSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import {
   dlqTopicOf,
   groupOfTopic,
   isDlqTopic,
   isForbiddenToSend,
   isRetryTopic,
-  retryTopicOf,
 } from '../../../../protocol/model/names.ts'
 import { isWritable, PERMISSION_DEFAULT } from '../../../../protocol/model/permission.ts'
 import type { SubscriptionGroupConfig } from '../../../../protocol/model/subscription-group-config.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
-import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
 import { levelQueue, TIMER_REQUESTS } from '../delay/delay-diversion.ts'
 import type { QueueLocks } from '../locks/queue-locks.ts'
-import { OF_EARLIER_FAILURE } from '../../../../broker/topics/message/added-properties.ts'
-import { appendOutcome } from '../../../../broker/topics/message/append-promise.ts'
-import type { Diversion } from '../../../../broker/topics/message/diversion.ts'
-import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
-import { DIVERTED_PROPERTIES_BYTES_MAX, type StoredProperties } from '../../../../broker/topics/message/stored-properties.ts'
-import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
-import type { Topic, TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
-import type { CopyChanges, MessageCopier } from '../../../../broker/send/message-copier.ts'
-import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
-import { originalTopicOf } from '../../../../broker/topics/retries/copy-origins.ts'
-import { keepOffsetId } from '../../../../broker/topics/retries/kept-ids.ts'
-import { isRedriven, isRestored } from '../../../../broker/topics/retries/redriven-letters.ts'
-import type { RetryOwners } from '../../../../broker/topics/retries/retry-owners.ts'
 import { decideRetry, type RetryDecision } from './retry-rules.ts'
 
 const DETACHED = [PropertyName.TERN_RETRY_DETACHED, '1'] as const
@@ -126,16 +128,6 @@ export class MessageRetry {
     this.#random = parts.random
   }
 
-  /** Returns the retry topic of a group. Creates it if it does not exist. */
-  retryTopic({ groupName, retryQueueNums }: SubscriptionGroupConfig, isUnitMode = false): Topic {
-    return this.#topics.ensure(retryTopicOf(groupName), {
-      readQueueNums: retryQueueNums,
-      writeQueueNums: retryQueueNums,
-      perm: PERMISSION_DEFAULT,
-      topicSysFlag: isUnitMode ? TopicSysFlag.UNIT_SUB : 0,
-    })
-  }
-
   /**
    * Returns the dead-letter topic of a group. Creates it if it does not exist, readable and with
    * one queue (DLQ_NUMS_PER_GROUP).
@@ -156,7 +148,7 @@ export class MessageRetry {
   topicForSend(name: string): Topic {
     const group = groupOfTopic(name) ?? ''
     const config = this.#groups.forUse(group)
-    return name === dlqTopicOf(group) ? this.deadLetterTopic(group) : this.retryTopic(config)
+    return name === dlqTopicOf(group) ? this.deadLetterTopic(group) : ensureRetryTopic(this.#topics, config)
   }
 
   /**
@@ -170,7 +162,7 @@ export class MessageRetry {
     if (!isWritable(this.#settings.brokerPermission))
       throw new MqError('noPermission', 'the broker is not writable (setting brokerPermission)')
     if (group.retryQueueNums <= 0) return 'ignored'
-    const retryTopic = this.retryTopic(group, given.isUnitMode)
+    const retryTopic = ensureRetryTopic(this.#topics, group, given.isUnitMode)
     if (!isWritable(retryTopic.config.perm))
       throw new MqError('noPermission', `topic ${retryTopic.name} is not writable`)
     const read = whenLoaded(() => this.#store.recordAt(given.physicalOffset))

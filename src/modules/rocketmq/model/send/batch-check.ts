@@ -1,10 +1,10 @@
 import { MqError } from '../../../../base/errors.ts'
-import type { BatchWalk } from '../../../../protocol/message/message-batch.ts'
-import { PROPERTIES_BYTES_MAX } from '../../../../protocol/message/record-draft.ts'
-import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
 import { mayNeedCheck } from '../../../../broker/send/batched-requests.ts'
 import type { MessageSender } from '../../../../broker/send/message-sender.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
+import type { BatchWalk } from '../../../../protocol/message/message-batch.ts'
+import { PROPERTIES_BYTES_MAX } from '../../../../protocol/message/record-draft.ts'
 
 /**
  * Maximum number of messages in a batch. All of them enter the log and their queue in one turn of the

@@ -1,13 +1,13 @@
 import { MqError } from '../../../../base/errors.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { MessageSender } from '../../../../broker/send/message-sender.ts'
+import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
 import { BatchWalk } from '../../../../protocol/message/message-batch.ts'
 import { DEDUP_KEY, PropertyName } from '../../../../protocol/message/message-properties.ts'
-import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
-import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
 import { BatchCheck } from './batch-check.ts'
 import { type BatchWaiter, KeyedBatch, WholeBatch } from './batch-waiters.ts'
 import { InnerBatch } from './inner-batch.ts'
 import { LargeBatches, type LargeBatchParts } from './large-batches.ts'
-import type { MessageSender } from '../../../../broker/send/message-sender.ts'
 
 /** A batch with more messages is prepared over several turns of the event loop. */
 export const SMALL_BATCH_COUNT_MAX = 1024

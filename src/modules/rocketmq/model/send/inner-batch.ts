@@ -1,3 +1,8 @@
+import { CLIENT_SYS_FLAGS, type MessageSender } from '../../../../broker/send/message-sender.ts'
+import { messageTypeOf } from '../../../../broker/tables/counts/message-type.ts'
+import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
+import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import { WHOLE_BATCHES } from '../../../../protocol/batch/stored-batch.ts'
 import { BatchWalk } from '../../../../protocol/message/message-batch.ts'
 import { DEDUP_KEY, PropertyName } from '../../../../protocol/message/message-properties.ts'
@@ -5,12 +10,7 @@ import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import { MessageDraft } from '../../../../store/append/message-draft.ts'
 import type { AppendWaiter } from '../../../../store/append/pending-appends.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import { messageTypeOf } from '../../../../broker/tables/counts/message-type.ts'
-import type { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
-import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import type { BatchWaiter } from './batch-waiters.ts'
-import { CLIENT_SYS_FLAGS, type MessageSender } from '../../../../broker/send/message-sender.ts'
 
 export interface InnerBatchParts {
   readonly store: MessageStore

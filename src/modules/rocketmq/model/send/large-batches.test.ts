@@ -3,9 +3,11 @@ import { describe, it, type TestContext } from 'node:test'
 import { NEW_BUFFERS } from '../../../../base/buffers.ts'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
+import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { DEDUP_KEY } from '../../../../protocol/message/message-properties.ts'
 import { RecordScan } from '../../../../protocol/message/record-scan.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import type { BatchResult } from './batch-waiters.ts'
 import type { WholeMessage } from './sends.ts'
 
@@ -14,8 +16,8 @@ const FILE_BYTES = 4 * 1024 * 1024
 const peer = { id: 1, address: '10.0.0.1:4000' }
 
 /** @param t closes the broker; undefined for one that is killed */
-function setUp(t: TestContext | undefined, options: Parameters<typeof BrokerFixture.open>[0] = {}) {
-  const test = BrokerFixture.open({
+function setUp(t: TestContext | undefined, options: Parameters<typeof ModuleFixture.open>[0] = {}) {
+  const test = ModuleFixture.open({
     ...options,
     store: {
       commitLogFileBytes: FILE_BYTES,
@@ -28,11 +30,13 @@ function setUp(t: TestContext | undefined, options: Parameters<typeof BrokerFixt
   test.topic('orders', 2)
   const results: BatchResult[] = []
   const send = (messages: readonly WholeMessage[], from = peer) =>
-    test.broker.sends.sendBatch(
-      messages,
-      { topic: 'orders', queueId: 1, peer: from },
-      { batchAppended: (result) => results.push(result) },
-    )
+    test.broker
+      .feature(rocketmqModel)
+      .sends.sendBatch(
+        messages,
+        { topic: 'orders', queueId: 1, peer: from },
+        { batchAppended: (result) => results.push(result) },
+      )
   const ended = (work: Promise<unknown> | undefined) =>
     test.clock.advanceUntilSettled(work ?? Promise.reject(new Error('not a large batch')), 1000)
   return { test, results, send, ended }
@@ -116,7 +120,7 @@ describe('a large batch', () => {
     assert.deepEqual([results.length, (await test.bodies('orders', 1)).length], [1, COUNT])
   })
 
-  const changes: Record<string, (test: BrokerFixture) => void> = {
+  const changes: Record<string, (test: ModuleFixture) => void> = {
     topicNotExist: (test) => test.broker.deletions.deleteTopic('orders'),
     notWritable: (test) => void test.broker.store.close(),
   }

@@ -3,7 +3,8 @@ import { describe, it } from 'node:test'
 import { hostBytes } from '../../../../protocol/message/message-codec.ts'
 import { recallHandleText } from '../../../../protocol/message/recall-handle.ts'
 import { TEST_START_MS } from '../../../../store/test-kit/test-store.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const BORN_HOST = hostBytes({ ip: '127.0.0.1', port: 40_000 })
 const HANDLE = {
@@ -14,15 +15,15 @@ const HANDLE = {
 }
 
 function opened(
-  settings: NonNullable<Parameters<typeof BrokerFixture.open>[0]>['settings'] = {},
-): BrokerFixture {
-  const test = BrokerFixture.open({ settings })
+  settings: NonNullable<Parameters<typeof ModuleFixture.open>[0]>['settings'] = {},
+): ModuleFixture {
+  const test = ModuleFixture.open({ settings })
   test.topic('orders', 1)
   return test
 }
 
-async function recall(test: BrokerFixture, handle: string, topic = 'orders'): Promise<string> {
-  const recalled = test.broker.recalls.recall({
+async function recall(test: ModuleFixture, handle: string, topic = 'orders'): Promise<string> {
+  const recalled = test.broker.feature(rocketmqModel).recalls.recall({
     topic,
     handle,
     producerGroup: 'g',

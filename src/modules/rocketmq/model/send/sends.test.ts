@@ -1,18 +1,19 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { DEDUP_KEY } from '../../../../protocol/message/message-properties.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import type { BatchResult } from './batch-waiters.ts'
 
 const peer = { id: 1, address: '10.0.0.1:4000' }
 
 function setUp(
   t: TestContext,
-  settings: NonNullable<Parameters<typeof BrokerFixture.open>[0]>['settings'] = {},
+  settings: NonNullable<Parameters<typeof ModuleFixture.open>[0]>['settings'] = {},
 ) {
-  const test = BrokerFixture.open({ settings })
+  const test = ModuleFixture.open({ settings })
   t.after(() => test.close())
-  return { test, sends: test.broker.sends }
+  return { test, sends: test.broker.feature(rocketmqModel).sends }
 }
 
 describe('Sends', () => {
@@ -85,14 +86,15 @@ describe('Sends', () => {
 describe('a send to the retry or dead-letter topic of an unknown group', () => {
   it('creates the group if clients may do so', (t) => {
     for (const autoCreateSubscriptionGroup of [true, false]) {
-      const test = BrokerFixture.open({ settings: { autoCreateSubscriptionGroup } })
+      const test = ModuleFixture.open({ settings: { autoCreateSubscriptionGroup } })
       t.after(() => test.close())
       for (const [topic, group] of [
         ['%RETRY%a', 'a'],
         ['%DLQ%b', 'b'],
       ] as const) {
         const find = (): string =>
-          test.broker.sends.topicFor(topic, () => assert.fail('needs no template')).name
+          test.broker.feature(rocketmqModel).sends.topicFor(topic, () => assert.fail('needs no template'))
+            .name
         if (autoCreateSubscriptionGroup)
           assert.deepEqual([find(), test.broker.groups.get(group)?.groupName], [topic, group])
         else assert.throws(find, { kind: 'groupNotExist' })

@@ -1,8 +1,8 @@
 import { messageOf } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { LogicalOffsets } from './logical-offsets.ts'
 import type { LedQueue } from '../../../../broker/topics/static/static-topic.ts'
+import type { LogicalOffsets } from './logical-offsets.ts'
 
 const RETRY_MS = 5000
 

@@ -1,4 +1,6 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
+import type { Broker } from '../../../../broker/broker.ts'
+import { type LedQueue, segmentAt } from '../../../../broker/topics/static/static-topic.ts'
 import {
   lastSegment,
   logicalOffset,
@@ -7,9 +9,8 @@ import {
   type Segment,
 } from '../../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
-import type { Broker } from '../../../../broker/broker.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import { ownSegments, type SegmentStore } from './segment-store.ts'
-import { type LedQueue, segmentAt } from '../../../../broker/topics/static/static-topic.ts'
 
 /** Delay before older segments are marked as consumed again, after a failure. */
 const SETTLE_AGAIN_MS = 30_000
@@ -103,7 +104,8 @@ export class LogicalOffsets {
    * @throws MqError as `GroupMembers.commit`
    */
   commit(connectionId: number, group: string, led: LedQueue, offset: number): Promise<void> | undefined {
-    const { commitGuard, members, offsets } = this.#broker
+    const { offsets } = this.#broker
+    const { commitGuard, members } = this.#broker.feature(rocketmqModel)
     const segment = segmentAt(led, offset)
     // an offset before the oldest segment belongs to one that has expired
     const physical = offset < 0 ? offset : Math.max(physicalOffset(segment, offset), segment.startOffset)

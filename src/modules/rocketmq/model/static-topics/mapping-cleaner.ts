@@ -1,9 +1,9 @@
 import { messageOf } from '../../../../base/errors.ts'
 import type { Timer } from '../../../../base/host.ts'
-import { lastSegment, type QueueMapping } from '../../../../protocol/model/queue-mapping.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { LogicalOffsets, OtherBrokers } from './logical-offsets.ts'
 import type { LedQueue, StaticTopic } from '../../../../broker/topics/static/static-topic.ts'
+import { lastSegment, type QueueMapping } from '../../../../protocol/model/queue-mapping.ts'
+import type { LogicalOffsets, OtherBrokers } from './logical-offsets.ts'
 
 /** Same as in RocketMQ's TopicQueueMappingCleanService. */
 const INTERVAL_MS = 300_000

@@ -1,6 +1,6 @@
 import { MqError } from '../../../../base/errors.ts'
-import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { Broker } from '../../../../broker/broker.ts'
+import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 
 /** The physical queues of one broker, this one or another. All methods reject with MqError. */
 export interface SegmentStore {

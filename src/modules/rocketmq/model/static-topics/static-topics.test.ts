@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { nextMapping } from '../../../../broker/topics/static/mapping-rules.ts'
+import { QueueMappings } from '../../../../broker/topics/static/queue-mappings.ts'
 import { prettyFastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { type QueueMapping, type Segment, UNDECIDED } from '../../../../protocol/model/queue-mapping.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { TopicAdmin } from '../admin/topic-admin.ts'
-import { BrokerFixture, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { LogicalOffsets, type OtherBrokers } from './logical-offsets.ts'
 import { MappingCleaner } from './mapping-cleaner.ts'
-import { nextMapping } from '../../../../broker/topics/static/mapping-rules.ts'
-import { QueueMappings } from '../../../../broker/topics/static/queue-mappings.ts'
 import { ownSegments } from './segment-store.ts'
 
 const topic = 'orders'
@@ -66,7 +67,7 @@ describe('nextMapping', () => {
 
 describe('QueueMappings', () => {
   it('are the same after a replay of the journal, and after loading the file', (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     const [table, replayed, loaded] = [0, 1, 2].map(() => new QueueMappings(test.clock))
     assert.ok(table && replayed && loaded)
@@ -93,8 +94,8 @@ describe('MappingCleaner', () => {
   function setUp(
     t: TestContext,
     theirs: Segment[],
-  ): { here: BrokerFixture; there: BrokerFixture; day(): Promise<void> } {
-    const [here, there] = [BrokerFixture.open(), BrokerFixture.open()]
+  ): { here: ModuleFixture; there: ModuleFixture; day(): Promise<void> } {
+    const [here, there] = [ModuleFixture.open(), ModuleFixture.open()]
     there.topic(topic)
     const bname = here.broker.settings.brokerName
     const come = [segment(0, 'broker-b', 0), segment(1, bname, 10_000)]

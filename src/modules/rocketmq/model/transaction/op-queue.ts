@@ -218,7 +218,7 @@ export class OpQueue implements AppendWaiter {
     const token = ++this.#lastToken
     this.#inFlight.set(token, message)
     try {
-      this.#store.appendIfHoldingLog('routing', () => this.#store.append(draft, this, token))
+      this.#store.append(draft, this, token, this.#store.priorityIfHoldingLog('routing'))
     } catch (error) {
       this.#inFlight.delete(token)
       this.#failed(message)

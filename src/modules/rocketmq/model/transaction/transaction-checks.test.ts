@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import { testSettings } from '../../../../store/test-kit/test-store.ts'
 import { TestTransactions, TX_GROUP } from '../../test-kit/test-transactions.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const ROUND_MS = 30_000
 const CHECKS_MAX = 15
@@ -198,7 +199,7 @@ describe('TransactionChecks', () => {
     await tx.rounds(2)
     const [parked] = await tx.test.messages(SystemTopic.TRANS_CHECK_MAX_TIME)
     const offset = parked?.commitLogOffset ?? -1
-    const { transactions } = tx.test.broker
+    const { transactions } = tx.test.broker.feature(rocketmqModel)
     assert.throws(() => transactions.resume(half.physicalOffset, () => undefined), {
       kind: 'transactionRefused',
     })
@@ -222,27 +223,40 @@ describe('TransactionChecks', () => {
       (parked) => parked.commitLogOffset,
     )
     const [offset = -1, openOffset = -1] = offsets
-    tx.test.broker.transactions.resume(offset, (error) => assert.equal(error, undefined))
+    tx.test.broker
+      .feature(rocketmqModel)
+      .transactions.resume(offset, (error) => assert.equal(error, undefined))
     await tx.test.clock.settle()
     // the marker cannot be resumed
     const mark = (await tx.test.messages(SystemTopic.TRANS_CHECK_MAX_TIME)).at(-1)
     tx = tx.killed()
     const refused = { kind: 'transactionRefused' }
     assert.throws(
-      () => tx.test.broker.transactions.resume(mark?.commitLogOffset ?? -1, () => undefined),
+      () =>
+        tx.test.broker
+          .feature(rocketmqModel)
+          .transactions.resume(mark?.commitLogOffset ?? -1, () => undefined),
       refused,
     )
-    assert.throws(() => tx.test.broker.transactions.resume(offset, () => undefined), refused)
+    assert.throws(
+      () => tx.test.broker.feature(rocketmqModel).transactions.resume(offset, () => undefined),
+      refused,
+    )
     await tx.rounds(1)
     assert.equal(await tx.commit(tx.checked(0), { isFromCheck: true }), 'ok')
     await tx.rounds(2)
     for (let i = 0; i < 3; i++) {
       tx = await tx.restarted()
-      assert.throws(() => tx.test.broker.transactions.resume(offset, () => undefined), refused)
+      assert.throws(
+        () => tx.test.broker.feature(rocketmqModel).transactions.resume(offset, () => undefined),
+        refused,
+      )
     }
     await tx.rounds(2)
     assert.deepEqual(await tx.bodies(), ['m'])
-    tx.test.broker.transactions.resume(openOffset, (error) => assert.equal(error, undefined))
+    tx.test.broker
+      .feature(rocketmqModel)
+      .transactions.resume(openOffset, (error) => assert.equal(error, undefined))
     await tx.rounds(1)
     assert.equal(await tx.commit(tx.checked(0), { isFromCheck: true }), 'ok')
     assert.deepEqual(await tx.bodies(), ['m', 'open'])
@@ -257,9 +271,9 @@ describe('TransactionChecks', () => {
     const heal = tx.disk.fail((op) => op.kind === 'write' && op.path.includes('commitlog'), 'ENOSPC')
     const resume = (): Promise<string> =>
       new Promise((resolve) => {
-        tx.test.broker.transactions.resume(parked?.commitLogOffset ?? -1, (error) =>
-          resolve(error?.kind ?? 'ok'),
-        )
+        tx.test.broker
+          .feature(rocketmqModel)
+          .transactions.resume(parked?.commitLogOffset ?? -1, (error) => resolve(error?.kind ?? 'ok'))
       })
     const refused = resume()
     await tx.test.clock.settle()

@@ -2,6 +2,11 @@ import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Clock, Logger } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import { WorkSlices } from '../../../../base/work-slices.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
+import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
+import type { Client } from '../../../../broker/topics/clients/consumer-group.ts'
 import { decodeMessage } from '../../../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../../../protocol/message/record-scan.ts'
@@ -9,11 +14,6 @@ import { SystemTopic } from '../../../../protocol/model/names.ts'
 import { ONE_QUEUE } from '../../../../protocol/model/topic-config.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pending-appends.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
-import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
-import type { Client } from '../../../../broker/topics/clients/consumer-group.ts'
-import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
 import { type HalfMessage, originMark } from './half-message.ts'
 import { type HalfMessages, topicWasDeleted } from './half-messages.ts'
 import type { ResumedMessages } from './resumed-messages.ts'
@@ -226,7 +226,9 @@ export class TransactionChecks {
     ])
     const topic = this.#store.topic(SystemTopic.TRANS_HALF)
     const changes = { topic, queueId: 0, set, preparedTransactionOffset: originMark(origin), transaction: 0 }
-    this.#store.appendIfHoldingLog('routing', () => this.#copier.copy(record, changes, waiter, origin))
+    this.#store.withPriority(this.#store.priorityIfHoldingLog('routing'), () =>
+      this.#copier.copy(record, changes, waiter, origin),
+    )
   }
 
   #park(half: HalfMessage): void {
@@ -240,7 +242,7 @@ export class TransactionChecks {
     const changes = { topic: queues, queueId: 0, preparedTransactionOffset: originMark(origin) }
     if (this.#table.end(origin, 'PARKED') !== 'end') return
     try {
-      this.#store.appendIfHoldingLog('routing', () =>
+      this.#store.withPriority(this.#store.priorityIfHoldingLog('routing'), () =>
         this.#copier.copy(record, changes, this.#parked, origin),
       )
     } catch (error) {

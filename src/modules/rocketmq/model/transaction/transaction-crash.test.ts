@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { type Half, TestTransactions } from '../../test-kit/test-transactions.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 import type { EndRequest } from './half-messages.ts'
 
 /** Decision of the application about a transaction. It never changes. */
@@ -76,7 +77,7 @@ class CrashRun {
       await this.tx.rounds(1)
       await this.#respondToChecks()
     }
-    assert.equal(this.tx.test.broker.transactions.count, 0, 'no transaction is open')
+    assert.equal(this.tx.test.broker.feature(rocketmqModel).transactions.count, 0, 'no transaction is open')
     const seen = await this.tx.bodies()
     const parked = await this.tx.parked()
     for (const { body, decision, ended } of this.#transactions) {

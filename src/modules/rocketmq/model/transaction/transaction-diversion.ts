@@ -1,10 +1,10 @@
 import { MqError } from '../../../../base/errors.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { Divert } from '../../../../broker/topics/message/diversion.ts'
 import { PropertyName } from '../../../../protocol/message/message-properties.ts'
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
-import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
-import type { Divert } from '../../../../broker/topics/message/diversion.ts'
-import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
 import type { Transactions } from './transactions.ts'
 
 /**

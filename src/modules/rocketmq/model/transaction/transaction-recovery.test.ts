@@ -3,18 +3,20 @@ import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { MemoryDisk } from '../../../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
+import { silentChannel } from '../../../../broker/test-kit/broker-fixture.ts'
 import { RecordScan } from '../../../../protocol/message/record-scan.ts'
 import { SystemGroup, SystemTopic } from '../../../../protocol/model/names.ts'
 import { readArchive, unpack } from '../../../../store/test-kit/test-archive.ts'
 import { TEST_START_MS, testHost, testSettings } from '../../../../store/test-kit/test-store.ts'
-import { BrokerFixture, silentChannel } from '../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { type Half, TestTransactions, type TransactionCheck } from '../../test-kit/test-transactions.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const FIXTURES = new URL('../../../../../test/fixtures/store-5x/', import.meta.url)
 const ROUND_MS = 30_000
 
 /** Opens a broker on a store that RocketMQ wrote, and records its checks. */
-function onFixture(name: string): { test: BrokerFixture; asked: TransactionCheck[] } {
+function onFixture(name: string): { test: ModuleFixture; asked: TransactionCheck[] } {
   const clock = new VirtualClock(TEST_START_MS + 400_000_000)
   const disk = new MemoryDisk({ clock })
   const entries = readArchive(readFileSync(new URL(`${name}.tar.gz`, FIXTURES)))
@@ -23,7 +25,7 @@ function onFixture(name: string): { test: BrokerFixture; asked: TransactionCheck
     disk,
     '/store',
   )
-  const test = BrokerFixture.open({
+  const test = ModuleFixture.open({
     host: testHost(disk, clock),
     // RocketMQ has already sent as many checks as it allows
     settings: { transactionCheckMax: 100 },
@@ -74,7 +76,7 @@ describe('TransactionRecovery', () => {
     await tx.test.close()
     tx.disk.corrupt('/store/commitlog/00000000000000000000', (halves[1]?.physicalOffset ?? 0) + 4, 0x10)
     const again = tx.killed()
-    assert.equal(again.test.broker.transactions.count, 2)
+    assert.equal(again.test.broker.feature(rocketmqModel).transactions.count, 2)
     assert.equal(again.test.broker.store.damaged.count, 1)
     const { topic, queueOffset } = again.test.broker.store.damaged.newest ?? {}
     assert.deepEqual([topic, queueOffset], [SystemTopic.TRANS_HALF, 1])
@@ -93,7 +95,7 @@ describe('TransactionRecovery', () => {
     await tx.commit(half)
     tx.disk.corrupt('/store/commitlog/00000000000000000000', half.physicalOffset + 4, 0x10)
     const again = tx.killed()
-    assert.equal(again.test.broker.transactions.count, 0)
+    assert.equal(again.test.broker.feature(rocketmqModel).transactions.count, 0)
     await again.rounds(2)
     assert.deepEqual([again.checks.length, await again.bodies()], [0, ['a']])
     await again.close()
@@ -102,7 +104,7 @@ describe('TransactionRecovery', () => {
   it('continues transactions of RocketMQ, and uses the newest of their copies [sweep]', async () => {
     for (const name of ['store-clean', 'store-kill9', 'store-torn']) {
       const { test, asked } = onFixture(name)
-      const { transactions } = test.broker
+      const { transactions } = test.broker.feature(rocketmqModel)
       assert.equal(transactions.count, 1, name)
       const before = (await Promise.all([0, 1, 2, 3].map((queueId) => test.bodies('F_TRAN', queueId)))).flat()
       test.produce('PG_FIX_TX')
@@ -134,14 +136,14 @@ describe('TransactionRecovery', () => {
     await copyUnmarked(tx, half, 2)
     await tx.prepare('other')
     tx = tx.killed()
-    assert.equal(tx.test.broker.transactions.count, 2)
+    assert.equal(tx.test.broker.feature(rocketmqModel).transactions.count, 2)
     await tx.rounds(1)
     assert.deepEqual(tx.checks.map(({ message }) => message.body.toString()).sort(), ['m', 'other'])
     // the producer knows only the message that it sent
     assert.equal(await tx.commit(half), 'ok')
     assert.deepEqual(await tx.bodies(), ['m'])
     tx = tx.killed()
-    assert.equal(tx.test.broker.transactions.count, 1)
+    assert.equal(tx.test.broker.feature(rocketmqModel).transactions.count, 1)
     await tx.close()
   })
 
@@ -151,7 +153,7 @@ describe('TransactionRecovery', () => {
     await copyUnmarked(tx, half, 15, undefined, SystemTopic.TRANS_CHECK_MAX_TIME)
     await tx.prepare('open')
     tx = tx.killed()
-    assert.equal(tx.test.broker.transactions.count, 1)
+    assert.equal(tx.test.broker.feature(rocketmqModel).transactions.count, 1)
     await tx.rounds(1)
     assert.deepEqual(
       tx.checks.map(({ message }) => message.body.toString()),
@@ -166,7 +168,7 @@ describe('TransactionRecovery', () => {
     await copyUnmarked(tx, half, 1, half.queueOffset)
     await tx.test.send({ topic: SystemTopic.TRANS_OP_HALF, body: '0,', properties: { TAGS: 'd' } })
     tx = tx.killed()
-    assert.equal(tx.test.broker.transactions.count, 0)
+    assert.equal(tx.test.broker.feature(rocketmqModel).transactions.count, 0)
     await tx.close()
   })
 
@@ -179,7 +181,7 @@ describe('TransactionRecovery', () => {
     tx.test.broker.offsets.of(SystemGroup.TRANS, SystemTopic.TRANS_HALF).commit(0, 1)
     await tx.test.clock.advance(10)
     tx = tx.killed()
-    assert.equal(tx.test.broker.transactions.count, 0)
+    assert.equal(tx.test.broker.feature(rocketmqModel).transactions.count, 0)
     await tx.close()
   })
 
@@ -192,7 +194,7 @@ describe('TransactionRecovery', () => {
     offsets.of(SystemGroup.TRANS, SystemTopic.TRANS_OP_HALF).commit(0, 9)
     await tx.test.clock.advance(10)
     tx = tx.killed()
-    assert.equal(tx.test.broker.transactions.count, 1)
+    assert.equal(tx.test.broker.feature(rocketmqModel).transactions.count, 1)
     assert.equal(await tx.commit(done), 'ok')
     assert.equal(await tx.commit(open), 'ok')
     assert.deepEqual(await tx.bodies(), ['done', 'open'])
@@ -204,7 +206,7 @@ describe('TransactionRecovery', () => {
     const [one, other] = [await tx.prepare('m'), await tx.prepare('m')]
     await tx.rollBack(other)
     tx = tx.killed()
-    assert.equal(tx.test.broker.transactions.count, 1)
+    assert.equal(tx.test.broker.feature(rocketmqModel).transactions.count, 1)
     assert.equal(await tx.commit(one), 'ok')
     assert.equal(await tx.commit(other), 'transactionRefused')
     assert.deepEqual(await tx.bodies(), ['m'])

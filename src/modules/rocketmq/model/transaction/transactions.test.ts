@@ -5,6 +5,7 @@ import { decodeMessage, encodeMessage } from '../../../../protocol/message/messa
 import { SystemGroup, SystemTopic } from '../../../../protocol/model/names.ts'
 import { testSettings } from '../../../../store/test-kit/test-store.ts'
 import { TestTransactions, TX_GROUP } from '../../test-kit/test-transactions.ts'
+import { rocketmqModel } from '../rocketmq-model.ts'
 
 const ROUND_MS = 30_000
 
@@ -26,7 +27,10 @@ describe('Transactions', () => {
     await tx.test.clock.advance(1000)
     assert.ok(tx.test.broker.refusal)
     assert.deepEqual([await tx.commit(halves[0]), await tx.end(halves[1], 'ROLLED_BACK')], ['ok', 'ok'])
-    assert.deepEqual([await tx.bodies(), tx.test.broker.transactions.count], [['yes'], 0])
+    assert.deepEqual(
+      [await tx.bodies(), tx.test.broker.feature(rocketmqModel).transactions.count],
+      [['yes'], 0],
+    )
     await tx.close()
   })
 
@@ -37,7 +41,7 @@ describe('Transactions', () => {
       for (let count = 0; count < 600; count++) await tx.prepare('m')
     }
     await assert.rejects(fill, /no memory for more transactions/)
-    assert.ok(tx.test.broker.transactions.count > 200)
+    assert.ok(tx.test.broker.feature(rocketmqModel).transactions.count > 200)
     assert.deepEqual([await tx.commit(first), await tx.bodies()], ['ok', ['first']])
     await tx.close()
   })
@@ -271,7 +275,7 @@ describe('Transactions', () => {
     let after = tx.killed()
     const half = await after.prepare('new')
     after = after.killed()
-    assert.equal(after.test.broker.transactions.count, 1)
+    assert.equal(after.test.broker.feature(rocketmqModel).transactions.count, 1)
     assert.equal(await after.commit(half), 'ok')
     await after.close()
   })

@@ -3,6 +3,15 @@ import type { Estimates, HeapBudget } from '../../../../base/heap-budget.ts'
 import type { Clock, Logger } from '../../../../base/host.ts'
 import type { Scope } from '../../../../base/scope.ts'
 import type { Turn } from '../../../../base/turn.ts'
+import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
+import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
+import type { MessageSender } from '../../../../broker/send/message-sender.ts'
+import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
+import type { MetadataTable } from '../../../../broker/tables/metadata/metadata.ts'
+import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
+import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
+import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
+import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { type JsonBody, JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { isRetryTopic, SystemGroup, SystemTopic } from '../../../../protocol/model/names.ts'
@@ -10,15 +19,6 @@ import type { AppendOutcome, AppendWaiter } from '../../../../store/append/pendi
 import type { Arrivals } from '../../../../store/consume-queue/arrivals.ts'
 import type { ConsumeQueue } from '../../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../../store/message-store.ts'
-import type { BrokerSettings } from '../../../../broker/broker-settings.ts'
-import type { ClientRegistry } from '../../../../broker/topics/clients/client-registry.ts'
-import type { BrokerFeature } from '../../../../broker/tables/lifecycle/broker-feature.ts'
-import type { MetadataTable } from '../../../../broker/tables/metadata/metadata.ts'
-import type { TopicTable } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { ConsumerOffsets } from '../../../../broker/topics/offsets/consumer-offsets.ts'
-import type { MessageCopier } from '../../../../broker/send/message-copier.ts'
-import type { MessageSender } from '../../../../broker/send/message-sender.ts'
-import type { BrokerStats } from '../../../../broker/topics/stats/broker-stats.ts'
 import type { Ending } from './endings.ts'
 import type { HalfMessage } from './half-message.ts'
 import { type EndRequest, HalfMessages } from './half-messages.ts'
@@ -246,7 +246,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
 
   #commit({ origin, physicalOffset }: HalfMessage): void {
     try {
-      this.#parts.store.appendIfHoldingLog('routing', () =>
+      this.#parts.store.withPriority(this.#parts.store.priorityIfHoldingLog('routing'), () =>
         this.#halves.commit(physicalOffset, this.#committed, origin),
       )
     } catch (error) {

@@ -2,11 +2,17 @@ import { asLocalChange, asQuery, type Declarations } from '../../../../auth/requ
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Peer } from '../../../../base/peer.ts'
-import type { Alerting } from '../../../../broker/tables/alerts/alerting.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { type Alert, encodeAlertList, isAboutQueue, queueOfSubject } from '../../../../protocol/body/alerts.ts'
+import type { Alerting } from '../../../../broker/tables/alerts/alerting.ts'
+import {
+  type Alert,
+  encodeAlertList,
+  isAboutQueue,
+  queueOfSubject,
+} from '../../../../protocol/body/alerts.ts'
 import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import type { VisibleQueues } from '../../../contract/management.ts'
 
 /** Number of alerts that fit into a frame. */
 const LISTED_MAX = 10_000
@@ -20,21 +26,21 @@ export const alertRequests = {
 export function alertHandlers(
   broker: Broker,
   mayChange: (peer: Peer) => boolean,
-  visitOf: (request: Request) => { seesPast(vhost: string, queue: string): boolean },
+  visibleQueues: (request: Request) => VisibleQueues,
 ): HandlerFamily {
   const alerting = (): Alerting => {
-    if (broker.alerting) return broker.alerting
+    if (broker.monitors.alerting) return broker.monitors.alerting
     throw new MqError('invalidParameter', 'this broker runs inside of a test, and has no alerts')
   }
   return {
     [RequestCode.TERN_GET_ALERTS]: async (request) => {
       const countMax = Math.min(Math.max(request.optionalInteger('max', LISTED_MAX), 0), LISTED_MAX)
       const list = await alerting().list(countMax)
-      const ended = (request.boolean('withEnded') && (await broker.trends?.endedAlerts())) || []
+      const ended = (request.boolean('withEnded') && (await broker.monitors.trends?.endedAlerts())) || []
       const room = countMax - list.alerts.length
-      const visit = visitOf(request)
+      const queues = visibleQueues(request)
       const isSeen = (alert: Alert): boolean =>
-        !isAboutQueue(alert) || visit.seesPast(...queueOfSubject(alert.subject))
+        !isAboutQueue(alert) || queues.seesPast(...queueOfSubject(alert.subject))
       const open = list.alerts.filter(isSeen)
       const alerts = [...ended.slice(Math.max(ended.length - room, 0)).filter(isSeen), ...open]
       return {

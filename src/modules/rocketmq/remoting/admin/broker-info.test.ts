@@ -4,9 +4,7 @@ import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import type { DiskSpace } from '../../../../base/host.ts'
 import { RELEASE } from '../../../../base/release.ts'
-import { rememberSubscription } from '../../model/pull/implicit-subscription.ts'
 import {
-  BrokerFixture,
   type StoreSettings,
   TEST_START_MS,
   testHost,
@@ -15,20 +13,25 @@ import {
 import { decodeBrokerStats } from '../../../../protocol/body/broker-stats-data.ts'
 import { decodeConsumeQueueRange } from '../../../../protocol/body/consume-queue-data.ts'
 import { decodeKvTable } from '../../../../protocol/body/kv-table.ts'
-import { decodeReplicationStatus, type ReplicationStatus } from '../../../../protocol/body/replication-status.ts'
+import {
+  decodeReplicationStatus,
+  type ReplicationStatus,
+} from '../../../../protocol/body/replication-status.ts'
 import { javaHashCode } from '../../../../protocol/bytes/java-hash.ts'
 import { ClientVersion } from '../../../../protocol/frame/client-version.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { DELETED_COUNT, RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rememberSubscription } from '../../model/pull/implicit-subscription.ts'
 import { ask, bodyOf } from '../test-kit/test-request.ts'
 import { brokerInfoHandlers } from './broker-info.ts'
 
 function setUp(
   t: TestContext,
   store: Partial<StoreSettings> = {},
-): { test: BrokerFixture; family: HandlerFamily } {
-  const test = BrokerFixture.open({ store })
+): { test: ModuleFixture; family: HandlerFamily } {
+  const test = ModuleFixture.open({ store })
   t.after(() => test.close())
   test.topic('orders', 1)
   return { test, family: brokerInfoHandlers(test.broker, { conflict: undefined, waitsFor: undefined }) }
@@ -87,7 +90,7 @@ describe('brokerInfoHandlers', () => {
       }
     }
     const disk = new TwoDisks({ clock })
-    const test = BrokerFixture.open({ host: testHost(disk, clock), store: { commitLogDir: '/log' } })
+    const test = ModuleFixture.open({ host: testHost(disk, clock), store: { commitLogDir: '/log' } })
     t.after(() => test.close())
     const family = brokerInfoHandlers(test.broker, { conflict: undefined, waitsFor: undefined })
     const told = async (): Promise<unknown[]> => {
@@ -279,7 +282,7 @@ describe('brokerInfoHandlers', () => {
   })
 
   it('responds to mqadmin haStatus as a slave of RocketMQ does', async (t) => {
-    const test = BrokerFixture.open({ settings: { isSlave: true } })
+    const test = ModuleFixture.open({ settings: { isSlave: true } })
     t.after(() => test.close())
     const family = brokerInfoHandlers(test.broker, { conflict: undefined, waitsFor: undefined })
     const self = {

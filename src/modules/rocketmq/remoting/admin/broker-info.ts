@@ -1,7 +1,6 @@
 import { asLocalChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { both, ifPresent, onCluster, onGroup, onTopic } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
-import { QueueRange } from '../../model/admin/queue-range.ts'
 import { memoryInfo, runtimeInfo } from '../../../../broker/admin/runtime-info.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { clientCounts } from '../../../../broker/topics/clients/client-counts.ts'
@@ -10,14 +9,16 @@ import { encodeBrokerStats } from '../../../../protocol/body/broker-stats-data.t
 import {
   CLIENTS_INFO,
   EXTENDED_INFO,
-  PARTLY_READ_INFO,
   PERMISSION_INFO,
   SAME_NAME_INFO,
   UNREGISTERED_INFO,
 } from '../../../../protocol/body/cluster-info.ts'
 import { encodeConsumeQueueRange } from '../../../../protocol/body/consume-queue-data.ts'
 import { encodeKvTable } from '../../../../protocol/body/kv-table.ts'
-import { encodeReplicationStatus, type ReplicationStatus } from '../../../../protocol/body/replication-status.ts'
+import {
+  encodeReplicationStatus,
+  type ReplicationStatus,
+} from '../../../../protocol/body/replication-status.ts'
 import { putInt64 } from '../../../../protocol/bytes/big-endian.ts'
 import { ClientVersion } from '../../../../protocol/frame/client-version.ts'
 import { Language } from '../../../../protocol/frame/language.ts'
@@ -27,6 +28,7 @@ import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { FastJson } from '../../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { dataVersionJson } from '../../../../protocol/model/data-version.ts'
+import { QueueRange } from '../../model/admin/queue-range.ts'
 
 export const brokerInfoRequests = {
   GET_BROKER_RUNTIME_INFO: asQuery(onCluster('Get'), { atMember: 'own' }),
@@ -85,12 +87,11 @@ export function brokerInfoHandlers(
 
 function extend(
   info: Map<string, string>,
-  { bridge, clients, settings }: Broker,
+  { clients, features, settings }: Broker,
   facts: Readonly<Record<string, string>>,
 ): void {
   for (const [name, value] of Object.entries(facts)) info.set(name, value)
-  const names = bridge.access.spread?.partlyRead ?? []
-  if (names.length > 0) info.set(PARTLY_READ_INFO, names.join(' '))
+  for (const [name, value] of features.flatMap((feature) => feature.toolInfo?.() ?? [])) info.set(name, value)
   info.set(PERMISSION_INFO, String(settings.brokerPermission))
   for (const [kind, count] of clientCounts(clients)) info.set(CLIENTS_INFO + kind, String(count))
 }

@@ -13,8 +13,8 @@ import { commandOf } from '../../../../protocol/frame/remoting-command.ts'
 import { type Handler, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode, type RequestCodeName } from '../../../../protocol/frame/request-code.ts'
 import type { FastHandler, RequestDispatcher } from '../../../../remoting/request-dispatcher.ts'
+import { roleCheck } from '../../../contract/admin-handlers.ts'
 import type { BrokerConfigPort } from '../../../contract/management.ts'
-import { roleCheck } from './role-requests.ts'
 
 const ofBrokers = { needsSuper: true } as const
 

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { PLAIN_PULL } from '../../model/pull/message-puller.ts'
-import { BrokerFixture, TEST_COLD_SETTINGS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
+import { TEST_COLD_SETTINGS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { DATA_VERSION_ZERO } from '../../../../protocol/model/data-version.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { PLAIN_PULL } from '../../model/pull/message-puller.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { ask, bodyOf } from '../test-kit/test-request.ts'
 import { coldReadHandlers } from './cold-read-requests.ts'
 
@@ -16,7 +18,7 @@ async function setUp(t: TestContext) {
     accessMessageInMemoryHotRatio: (100 * 1000) / host.memoryBytes,
     dataReadAheadEnable: 'true',
   }
-  const test = BrokerFixture.open({ settings: { cold }, host })
+  const test = ModuleFixture.open({ settings: { cold }, host })
   t.after(() => test.close())
   test.topic('orders', 1)
   for (let index = 0; index < 40; index++) await test.send({ topic: 'orders' })
@@ -35,12 +37,14 @@ async function setUp(t: TestContext) {
     const peer = { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
     const place = { topic: 'orders', queueId: 0, queueOffset, countMax: 2, bytesMax: 1e6 }
     const filter = { hasSubscription: true, subscription: '*', expressionType: 'TAG' }
-    test.broker.pulls.pull({ ...PLAIN_PULL, ...place, ...filter, connectionId: 1, group }, 0, {
-      peer,
-      permit: undefined,
-      pulled: (_pull, _status, { count }) => counts.push(count),
-      failed: ({ kind }) => counts.push(kind),
-    })
+    test.broker
+      .feature(rocketmqModel)
+      .pulls.pull({ ...PLAIN_PULL, ...place, ...filter, connectionId: 1, group }, 0, {
+        peer,
+        permit: undefined,
+        pulled: (_pull, _status, { count }) => counts.push(count),
+        failed: ({ kind }) => counts.push(kind),
+      })
   }
   const limit = (body: string): Promise<unknown> =>
     ask(family, RequestCode.UPDATE_COLD_DATA_FLOW_CTR_CONFIG, { body })

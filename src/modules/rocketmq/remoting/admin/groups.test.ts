@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
-import { decodeGroupForbidden } from '../../model/bodies/group-subscription.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import {
@@ -12,14 +10,16 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../../../protocol/model/subscription-group-config.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { decodeGroupForbidden } from '../../model/bodies/group-subscription.ts'
 import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { groupHandlers } from './groups.ts'
 
 function setUp(
   t: TestContext,
   settings: { autoCreateSubscriptionGroup?: boolean } = {},
-): { test: BrokerFixture; family: HandlerFamily } {
-  const test = BrokerFixture.open({ settings })
+): { test: ModuleFixture; family: HandlerFamily } {
+  const test = ModuleFixture.open({ settings })
   t.after(() => test.close())
   return { test, family: groupHandlers(test.broker, anySenders(test.broker)) }
 }

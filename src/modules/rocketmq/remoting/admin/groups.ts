@@ -1,11 +1,8 @@
-import { groupConfigAccesses, groupListAccesses } from '../guard/body-rights.ts'
 import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { both, onCluster, onGroup, onTopic, unlessVisibleOnly } from '../../../../auth/requests/rights.ts'
-import { GroupAdmin } from '../../model/admin/group-admin.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { type PagedTable, TablePages } from '../../../../broker/tables/metadata/metadata-page.ts'
 import { visiblePart } from '../../../../broker/tables/metadata/visible-names.ts'
-import { encodeGroupForbidden } from '../../model/bodies/group-subscription.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { ONLY_GROUP, RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
@@ -18,6 +15,9 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupTableJson,
 } from '../../../../protocol/model/subscription-group-config.ts'
+import { GroupAdmin } from '../../model/admin/group-admin.ts'
+import { encodeGroupForbidden } from '../../model/bodies/group-subscription.ts'
+import { groupConfigAccesses, groupListAccesses } from '../guard/body-rights.ts'
 import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'

@@ -1,9 +1,6 @@
 import { asChange, asQuery, asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { both, onCluster, onTopic } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { CommittedRecords } from '../../model/import/committed-records.ts'
-import { ImportSearch } from '../../model/import/import-search.ts'
-import { ImportedRecords } from '../../model/import/imported-records.ts'
 import { copyFilterOf, hiddenCopyError } from '../../../../broker/topics/retries/copy-filter.ts'
 import {
   decodeImportedOffsets,
@@ -15,6 +12,9 @@ import {
 import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { recordsIn } from '../../../../protocol/message/record-scan.ts'
+import { CommittedRecords } from '../../model/import/committed-records.ts'
+import { ImportSearch } from '../../model/import/import-search.ts'
+import { ImportedRecords } from '../../model/import/imported-records.ts'
 import type { Senders } from '../guard/senders.ts'
 
 export const importRequests = {

@@ -1,6 +1,9 @@
 import type { Broker } from '../../../../broker/broker.ts'
 import type { OpenTransaction, TransactionOwner } from '../../../../broker/topics/producers/producers.ts'
-import type { KafkaTransactionList, OpenKafkaTransaction } from '../../../../protocol/body/kafka-transactions.ts'
+import type {
+  KafkaTransactionList,
+  OpenKafkaTransaction,
+} from '../../../../protocol/body/kafka-transactions.ts'
 import { groupAliasOf } from '../../../../protocol/model/kafka-aliases.ts'
 
 interface Wanted {

@@ -2,26 +2,23 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
+import { type StoreSettings, TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
-import {
-  BrokerFixture,
-  type StoreSettings,
-  TEST_START_MS,
-  testHost,
-} from '../../../../broker/test-kit/broker-fixture.ts'
 import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { encodeBatch } from '../../../../protocol/message/message-batch.ts'
 import { decodeMessages, type MessageExt } from '../../../../protocol/message/message-codec.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { messageHandlers } from './messages.ts'
 
 function setUp(
   t: TestContext,
   store: Partial<StoreSettings> = {},
-): { test: BrokerFixture; family: HandlerFamily } {
-  const test = BrokerFixture.open({ store })
+): { test: ModuleFixture; family: HandlerFamily } {
+  const test = ModuleFixture.open({ store })
   t.after(() => test.close())
   for (const topic of ['orders', 'other']) test.topic(topic)
   return { test, family: messageHandlers(test.broker, anySenders(test.broker)) }
@@ -47,7 +44,7 @@ describe('messageHandlers', () => {
   it('finds messages by their tag, also those of a batch, and after a crash', async (t) => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
-    const test = BrokerFixture.open({ host: testHost(disk, clock) })
+    const test = ModuleFixture.open({ host: testHost(disk, clock) })
     test.topic('orders')
     await test.send({ topic: 'orders', body: 'tag', properties: { TAGS: 'Ä b' } })
     await test.send({ topic: 'orders', body: 'key', properties: { KEYS: 'A', TAGS: 'B' } })
@@ -63,7 +60,7 @@ describe('messageHandlers', () => {
     })
     test.broker.sender.properties.begin()
     test.broker.sender.properties.addPair('UNIQ_KEY', 'id')
-    test.broker.batches.send(batch, 0, batch.body.length, undefined)
+    test.broker.feature(rocketmqModel).batches.send(batch, 0, batch.body.length, undefined)
     await test.clock.settle()
     const search = (family: HandlerFamily): Promise<string[][]> =>
       Promise.all(
@@ -75,7 +72,7 @@ describe('messageHandlers', () => {
       )
     const expected = [['tag'], ['batch0', 'batch2'], ['key']]
     assert.deepEqual(await search(messageHandlers(test.broker, anySenders(test.broker))), expected)
-    const again = BrokerFixture.open({ host: testHost(disk.afterProcessKill()) })
+    const again = ModuleFixture.open({ host: testHost(disk.afterProcessKill()) })
     t.after(() => again.close())
     await again.clock.advance(1000)
     assert.deepEqual(await search(messageHandlers(again.broker, anySenders(again.broker))), expected)

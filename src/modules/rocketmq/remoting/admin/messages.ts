@@ -1,13 +1,13 @@
 import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { offsetField, onRecord, onTopicOrConsumed, READS } from '../../../../auth/requests/rights.ts'
 import { messageOf } from '../../../../base/errors.ts'
-import { permittedByKey } from '../../model/admin/permitted-query.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { unsearchedRemark } from '../../../../protocol/body/unsearched.ts'
 import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { recordStampOf } from '../../../../protocol/message/record-stamp.ts'
+import { permittedByKey } from '../../model/admin/permitted-query.ts'
 import type { Senders } from '../guard/senders.ts'
 
 /** Field that marks a key as a unique key (MixAll.UNIQUE_MSG_QUERY_FLAG). */

@@ -10,11 +10,6 @@ import {
   READS,
 } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
-import { messageProgress } from '../../model/admin/message-progress.ts'
-import { countPending } from '../../model/admin/pending-counts.ts'
-import { countDelays, listDelays } from '../../model/admin/pending-delays.ts'
-import { listTransactions } from '../../model/admin/pending-transactions.ts'
-import { kindOfRecord } from '../../model/admin/record-kind.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { encodeKafkaTransactions } from '../../../../protocol/body/kafka-transactions.ts'
 import { encodeMessageProgress } from '../../../../protocol/body/message-progress.ts'
@@ -23,6 +18,11 @@ import { encodePendingList, PENDING_COUNT_MAX } from '../../../../protocol/body/
 import { encodeKindOfRecord } from '../../../../protocol/body/record-kind.ts'
 import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { messageProgress } from '../../model/admin/message-progress.ts'
+import { countPending } from '../../model/admin/pending-counts.ts'
+import { countDelays, listDelays } from '../../model/admin/pending-delays.ts'
+import { listTransactions } from '../../model/admin/pending-transactions.ts'
+import { kindOfRecord } from '../../model/admin/record-kind.ts'
 import type { Senders } from '../guard/senders.ts'
 import { listHoldingTransactions, listKafkaTransactions } from './kafka-transactions.ts'
 

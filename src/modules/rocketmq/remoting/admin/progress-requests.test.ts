@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import {
   decodeBrokerConsumeStats,
   decodeConsumeStats,
@@ -11,6 +10,7 @@ import { decodeConsumerOffsets, decodeDelayOffsets } from '../../../../protocol/
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { consumeProgressHandlers } from './progress-requests.ts'
 
@@ -25,8 +25,8 @@ const NO_CALLS = {
  */
 async function setUp(
   t: TestContext,
-): Promise<{ test: BrokerFixture; family: HandlerFamily; startMs: number }> {
-  const test = BrokerFixture.open()
+): Promise<{ test: ModuleFixture; family: HandlerFamily; startMs: number }> {
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   test.topic('orders', 2)
   const startMs = test.clock.nowMs()

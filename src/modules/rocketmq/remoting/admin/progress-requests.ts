@@ -10,9 +10,8 @@ import {
 } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Steps } from '../../../../base/steps.ts'
-import { ConsumeProgress, type ProgressRequest } from '../../model/admin/consume-progress.ts'
-import { OffsetReset, type ResetRequest } from '../../model/admin/offset-reset.ts'
 import type { Broker } from '../../../../broker/broker.ts'
+import { requireOffsetRoom } from '../../../../broker/topics/offsets/offset-room.ts'
 import { readsOf } from '../../../../broker/topics/offsets/own-commits.ts'
 import { brokerConsumeStatsJson, consumeStatsJson } from '../../../../protocol/body/consume-stats.ts'
 import { consumeTimeSpansJson, OWN_RETENTION } from '../../../../protocol/body/consume-time-span.ts'
@@ -30,6 +29,9 @@ import type { HandlerFamily, Request } from '../../../../protocol/frame/request.
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { PROGRESS_PAGES } from '../../../../protocol/frame/table-pages.ts'
 import { writeInSteps } from '../../../../protocol/json/sliced-json.ts'
+import { ConsumeProgress, type ProgressRequest } from '../../model/admin/consume-progress.ts'
+import { OffsetReset, type ResetRequest } from '../../model/admin/offset-reset.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { ClientCalls } from '../clients/connections.ts'
 import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
@@ -115,14 +117,16 @@ export function consumeProgressHandlers(broker: Broker, calls: ClientCalls, send
     [RequestCode.CLONE_GROUP_OFFSET]: inSteps(broker, function* (request) {
       const topic = request.optionalText('topic') || undefined
       const [source, target] = [request.text('srcGroup'), request.text('destGroup')]
-      broker.requireOffsetRoom()
+      requireOffsetRoom(broker)
       yield* progress.cloning(source, target, topic, request.boolean('offline'))
       // many queues can use up the room
-      broker.requireOffsetRoom()
+      requireOffsetRoom(broker)
       return {}
     }),
     [RequestCode.GET_ALL_CONSUMER_OFFSET]: async () => ({ body: await allOffsets.body() }),
-    [RequestCode.GET_ALL_DELAY_OFFSET]: () => ({ body: encodeDelayOffsets(broker.delays.body) }),
+    [RequestCode.GET_ALL_DELAY_OFFSET]: () => ({
+      body: encodeDelayOffsets(broker.feature(rocketmqModel).delays.body),
+    }),
   }
 }
 
@@ -137,14 +141,14 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
         broker.groups.forUse(wanted.group)
       reset.checkMovable(wanted.group)
       const table = await reset.plan(wanted)
-      broker.requireOffsetRoom()
+      requireOffsetRoom(broker)
       if (broker.settings.useServerSideResetOffset ?? true)
         await longRequests.run(request, reset.applying(wanted, table))
       else {
         await longRequests.run(request, pushingReset(broker, calls, wanted, table))
         await longRequests.run(request, reset.noting(wanted, table))
       }
-      broker.requireOffsetRoom()
+      requireOffsetRoom(broker)
       return queuesResponse(broker, offsetTableJson(table))
     },
     [RequestCode.TERN_PREVIEW_OFFSET_RESET]: async (request) => {
@@ -160,9 +164,9 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       return queuesResponse(broker, offsetChangesJson(changes))
     },
     [RequestCode.TERN_UNDO_OFFSET_CHANGE]: inSteps(broker, function* (request) {
-      broker.requireOffsetRoom()
+      requireOffsetRoom(broker)
       const change = yield* reset.undoing(request.integer('id'))
-      broker.requireOffsetRoom()
+      requireOffsetRoom(broker)
       const extFields = { group: change.group, topic: change.topic }
       return queuesResponse(broker, offsetChangesJson([change])).then((response) => ({
         ...response,

@@ -9,14 +9,14 @@ import {
   unlessVisibleOnly,
 } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
-import type { Broker } from '../../../../broker/broker.ts'
 import { GroupReports } from '../../../../broker/admin/reports/group-reports.ts'
-import { ParkedCount } from '../../model/admin/parked-count.ts'
 import type { ReportPage } from '../../../../broker/admin/reports/report-page.ts'
 import { TopicReports } from '../../../../broker/admin/reports/topic-reports.ts'
+import type { Broker } from '../../../../broker/broker.ts'
 import { type ReportDetail, reportDetails } from '../../../../protocol/body/reports.ts'
 import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { ParkedCount } from '../../model/admin/parked-count.ts'
 import type { Senders } from '../guard/senders.ts'
 import { BODY_BYTES_MAX, tooLarge } from '../reply/whole-tables.ts'
 

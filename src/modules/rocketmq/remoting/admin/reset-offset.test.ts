@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import { decodeOffsetChanges, decodePreview } from '../../../../protocol/body/offset-moves.ts'
 import { decodeOffsetTable } from '../../../../protocol/body/offset-table.ts'
 import { Language } from '../../../../protocol/frame/language.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import type { ClientCalls } from '../clients/connections.ts'
 import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { consumeProgressHandlers } from './progress-requests.ts'
@@ -13,7 +13,7 @@ import { consumeProgressHandlers } from './progress-requests.ts'
 type Command = Parameters<ClientCalls['sendOneway']>[1]
 
 interface Setup {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly family: HandlerFamily
   readonly startMs: number
   readonly sent: [number, Command][]
@@ -24,7 +24,7 @@ interface Setup {
  * offset 3 in both.
  */
 async function setUp(t: TestContext, useServerSideResetOffset = true): Promise<Setup> {
-  const test = BrokerFixture.open({ settings: { useServerSideResetOffset } })
+  const test = ModuleFixture.open({ settings: { useServerSideResetOffset } })
   t.after(() => test.close())
   test.topic('orders', 2)
   test.broker.groups.forUse('billing')

@@ -1,10 +1,10 @@
 import { asRecovery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
-import { MqError } from '../../../../base/errors.ts'
-import { remoteOf, shownAddressOf } from '../../../../base/peer.ts'
+import { remoteOf } from '../../../../base/peer.ts'
 import type { RoleChanges } from '../../../../broker/topics/replication/role-changes.ts'
 import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { roleCheck } from '../../../contract/admin-handlers.ts'
 
 export const roleRequests = {
   TERN_PROMOTE_SLAVE: asRecovery(onCluster('Update')),
@@ -51,19 +51,5 @@ export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) =
       const isForced = request.optionalText('isForced') === 'true'
       return { body: Buffer.from(JSON.stringify(await roles.rebuild(isForced))) }
     },
-  }
-}
-
-/** Returns a function that throws MqError noPermission unless the sender of a request may change the group. */
-export function roleCheck(
-  mayChange: (request: Request) => boolean,
-  what = 'roles',
-): (request: Request) => void {
-  return (request) => {
-    if (mayChange(request)) return
-    throw new MqError(
-      'noPermission',
-      `without users, ${what} can only be changed on the machine of the broker, not from ${shownAddressOf(request.peer)}: run the command there`,
-    )
   }
 }

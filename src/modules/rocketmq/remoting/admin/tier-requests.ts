@@ -1,7 +1,7 @@
 import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
-import type { Broker } from '../../../../broker/broker.ts'
 import { TierChecks } from '../../../../broker/admin/reports/tier-checks.ts'
+import type { Broker } from '../../../../broker/broker.ts'
 import { encodeTierCheck } from '../../../../protocol/body/tier-reports.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'

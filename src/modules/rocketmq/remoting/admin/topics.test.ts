@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { TopicAdmin } from '../../model/admin/topic-admin.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import { decodeGroupList, decodeTopicList } from '../../../../protocol/body/topic-list.ts'
 import { decodeTopicStats } from '../../../../protocol/body/topic-stats.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
@@ -14,6 +12,8 @@ import {
   type TopicConfig,
   topicConfig,
 } from '../../../../protocol/model/topic-config.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { TopicAdmin } from '../../model/admin/topic-admin.ts'
 import { anySenders, ask, bodyOf } from '../test-kit/test-request.ts'
 import { topicHandlers } from './topics.ts'
 
@@ -30,8 +30,8 @@ const CREATE = {
   force: 'false',
 }
 
-function setUp(t: TestContext): { test: BrokerFixture; family: HandlerFamily } {
-  const test = BrokerFixture.open()
+function setUp(t: TestContext): { test: ModuleFixture; family: HandlerFamily } {
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   return { test, family: topicHandlers(test.broker, anySenders(test.broker)) }
 }
@@ -66,7 +66,7 @@ describe('topicHandlers', () => {
       create(family, { attributes: '+reserve.time=-2' }),
       /must be an integer of -1 or more/,
     )
-    const strict = BrokerFixture.open({ settings: { enableMixedMessageType: false } })
+    const strict = ModuleFixture.open({ settings: { enableMixedMessageType: false } })
     t.after(() => strict.close())
     await assert.rejects(
       create(topicHandlers(strict.broker, anySenders(strict.broker)), { attributes: '+message.type=MIXED' }),
@@ -212,7 +212,7 @@ describe('topicHandlers', () => {
   })
 
   it('deletes no queues once the broker has stopped', async () => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     test.topic('gone')
     await test.send({ topic: 'gone' })
     test.broker.topics.replay('-gone')

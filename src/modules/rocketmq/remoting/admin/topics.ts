@@ -1,9 +1,7 @@
-import { topicListAccesses } from '../guard/body-rights.ts'
 import { asChange, asLocalChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster, onTopic, unlessVisibleOnly } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import { mapInSteps, type Steps } from '../../../../base/steps.ts'
-import { TopicAdmin, type TopicChange } from '../../model/admin/topic-admin.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { type PagedTable, TablePages } from '../../../../broker/tables/metadata/metadata-page.ts'
 import { visiblePart } from '../../../../broker/tables/metadata/visible-names.ts'
@@ -13,7 +11,12 @@ import { topicStatsJson } from '../../../../protocol/body/topic-stats.ts'
 import { ignoredChange } from '../../../../protocol/frame/ignored-change.ts'
 import { CLIENT_LANGUAGE } from '../../../../protocol/frame/language.ts'
 import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
-import { DELETED_COUNT, ONLY_STATIC, RequestCode, WITH_KAFKA } from '../../../../protocol/frame/request-code.ts'
+import {
+  DELETED_COUNT,
+  ONLY_STATIC,
+  RequestCode,
+  WITH_KAFKA,
+} from '../../../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../../protocol/model/attributes.ts'
@@ -27,6 +30,8 @@ import {
   type TopicFilterType,
   topicTableJson,
 } from '../../../../protocol/model/topic-config.ts'
+import { TopicAdmin, type TopicChange } from '../../model/admin/topic-admin.ts'
+import { topicListAccesses } from '../guard/body-rights.ts'
 import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'

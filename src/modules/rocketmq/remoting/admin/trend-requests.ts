@@ -1,9 +1,7 @@
 import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster, oneOrAll, onGroup, onTopic } from '../../../../auth/requests/rights.ts'
-import { MqError } from '../../../../base/errors.ts'
+import { type TrendSubject, trendRangeOf, trendsOf } from '../../../../broker/admin/reports/trends.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { type TrendSubject, trendsOf } from '../../../../broker/admin/reports/trends.ts'
-import { TREND_RANGES, type TrendRange } from '../../../../protocol/body/trends.ts'
 import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 
@@ -18,19 +16,12 @@ export const trendRequests = {
 export function trendHandlers(broker: Broker): HandlerFamily {
   return {
     [RequestCode.TERN_GET_TREND]: async (request) => {
-      const [trends, subject, range] = [trendsOf(broker), subjectOf(request), rangeOf(request)]
+      const [trends, subject, range] = [trendsOf(broker), subjectOf(request), trendRangeOf(request)]
       if (subject.kind === 'topic' && !broker.topics.get(subject.name)) return {}
       if (subject.kind === 'group' && !broker.groups.get(subject.name)) return {}
       return { body: Buffer.from(JSON.stringify(await trends.read(subject, range))) }
     },
   }
-}
-
-/** @throws MqError invalidParameter */
-export function rangeOf(request: Request): TrendRange {
-  const range = TREND_RANGES.find((each) => each === request.optionalText('range'))
-  if (range) return range
-  throw new MqError('invalidParameter', `range must be one of ${TREND_RANGES.join(', ')}`)
 }
 
 function subjectOf(request: Request): TrendSubject {

@@ -1,19 +1,15 @@
 import { asChange, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
-import { QUEUE_RULES } from '../../../../base/release.ts'
 import { fullDiskChange } from '../../../../broker/admin/full-disk-change.ts'
 import { RetentionAdoption } from '../../../../broker/admin/retention-adoption.ts'
+import { upgradeEffectsOf } from '../../../../broker/admin/upgrade-feature.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { findingRuleChanges } from '../../../amqp/model/rule-changes.ts'
 import { ADOPTION_LEVEL } from '../../../../broker/retention/retention-rule.ts'
 import { encodeAdoptions } from '../../../../protocol/body/topic-retention.ts'
 import { type Upgrade, upgradeObstacles } from '../../../../protocol/body/upgrade-obstacles.ts'
 import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-
-/** The wait for a broker that has just started. The command gives up after 3 s. */
-const LOAD = { pauseMs: 50, countMax: 40 } as const
 
 export const upgradeRequests = {
   TERN_RAISE_FEATURE_LEVEL: asChange(onCluster('Update')),
@@ -37,9 +33,9 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       checkReplicas(broker, upgrade)
       const afterTopic = request.optionalText('afterTopic')
       const extFields = fullDiskChange(broker.store, upgrade.level)
-      if (changesRules(broker, upgrade) && !afterTopic) extFields.queueChanges = await queueChanges(broker)
+      if (!afterTopic) Object.assign(extFields, await upgradeEffectsOf(broker.features, upgrade))
       if (upgrade.level >= ADOPTION_LEVEL && !upgrade.isForTables) {
-        await broker.migration.requireRoom(broker.replication)
+        await broker.retention.migration.requireRoom(broker.replication)
         const adoption = new RetentionAdoption(broker)
         if (!adopts) await adoption.requireNone()
         else if (isDryRun)
@@ -55,17 +51,6 @@ export function upgradeHandlers(broker: Broker, check: (request: Request) => voi
       return {}
     },
   }
-}
-
-function changesRules({ queues }: Broker, { isForTables, level }: Upgrade): boolean {
-  return !isForTables && level >= QUEUE_RULES.level && !queues.allowsNewRules
-}
-
-/** @returns sentences as JSON @throws MqError busy; refused if the upgrade would drop messages */
-async function queueChanges({ hosts, queues, scope }: Broker): Promise<string> {
-  for (let left = LOAD.countMax; left > 0 && !queues.isServing; left--) await scope.sleep(LOAD.pauseMs)
-  queues.checkServing()
-  return JSON.stringify(await scope.runner().run(findingRuleChanges(hosts.all())))
 }
 
 function raise({ queues, store }: Broker, { isForTables, level }: Upgrade): void {

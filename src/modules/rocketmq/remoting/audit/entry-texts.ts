@@ -83,10 +83,12 @@ export function headerDetails({ code, fields }: SeenRequest): string[] {
 }
 
 /** How much a change has removed. */
-export function resultDetails({ code }: SeenRequest, { body, extFields = {} }: Response): string[] {
-  const isOfQueue = code === RequestCode.TERN_PURGE_QUEUE || code === RequestCode.TERN_DELETE_QUEUE
-  if (!isOfQueue || !body) return fieldDetails(extFields, [CLOSED_COUNT, DELETED_COUNT])
-  return fieldDetails({ [DELETED_COUNT]: JSON.parse(String(body)).messages }, [DELETED_COUNT])
+export function resultDetails(
+  { body, extFields = {} }: Response,
+  deletedField: string | undefined,
+): string[] {
+  if (deletedField === undefined || !body) return fieldDetails(extFields, [CLOSED_COUNT, DELETED_COUNT])
+  return fieldDetails({ [DELETED_COUNT]: JSON.parse(String(body))[deletedField] }, [DELETED_COUNT])
 }
 
 /** The entry for a reader: without the key or id of a message whose topic it may not read. */

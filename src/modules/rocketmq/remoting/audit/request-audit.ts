@@ -9,13 +9,14 @@ import { KEPT_OUT_NAMESPACE } from '../../../../protocol/body/cluster-info.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { reasonIfIgnored } from '../../../../protocol/frame/ignored-change.ts'
 import type { Response } from '../../../../protocol/frame/request.ts'
-import { RequestCode, requestCodeName } from '../../../../protocol/frame/request-code.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode, responseCodeName } from '../../../../protocol/frame/response-code.ts'
 import { ACCESS_KEY, LOGIN_CHECK } from '../../../../protocol/frame/signature.ts'
 import { parseHolder, RAFT_GROUPS_NAMESPACE } from '../../../../protocol/model/group-lineage.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Watch, Watcher } from '../../../../remoting/request-dispatcher.ts'
 import type { RequestGuardParts } from '../guard/request-guard.ts'
+import type { RequestTable } from '../requests.ts'
 import {
   bodyDetails,
   headerDetails,
@@ -32,6 +33,7 @@ const NO_BODY = Buffer.alloc(0)
 const INCOMPLETE = 'an entry of the audit log lacks details'
 
 export interface RequestAuditParts extends RequestGuardParts {
+  readonly requests: RequestTable
   /** Whether the value of a setting is known to be no secret. */
   readonly showsSetting: (name: string) => boolean
 }
@@ -139,7 +141,9 @@ class WatchedRequest implements Watch {
     const ignored = reasonIfIgnored(response)
     if (this.#request.code === RequestCode.TERN_UNDO_OFFSET_CHANGE) this.#undone = undoneBy(response)
     if (this.#request.rule === 'changes')
-      this.#results = this.#orNothing(() => resultDetails(this.#request, response))
+      this.#results = this.#orNothing(() =>
+        resultDetails(response, this.#parts.requests.callOf(this.#request.code)?.deletedField),
+      )
     if (this.#request.rule === 'secrets') {
       if (body?.includes('"password":')) this.#end('ok')
     } else if (ignored !== undefined) this.#end('failed', ignored)
@@ -167,7 +171,7 @@ class WatchedRequest implements Watch {
     const { code, fields, rule } = this.#request
     if (rule === 'lookups' && outcome !== 'refused') return
     const isChange = rule === 'changes' || rule === 'secrets'
-    const request = requestCodeName(code) ?? String(code)
+    const request = this.#parts.requests.nameOf(code) ?? String(code)
     const resources = this.#orNothing(() => this.#accesses())
     const secretOf = rule === 'secrets' ? fields.username : undefined
     const details = [

@@ -1,15 +1,16 @@
-import { assignmentAccesses, requestModeAccesses } from '../guard/body-rights.ts'
 import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { assigningQueues } from '../../model/pop/queue-assignment.ts'
 import { decodeMessageRequestMode } from '../../../../protocol/body/message-request-mode.ts'
-import { assignmentsJson, decodeAssignmentQuery } from '../../model/bodies/query-assignment.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import { logicalQueues } from '../../../../protocol/model/queue-mapping.ts'
+import { assignmentsJson, decodeAssignmentQuery } from '../../model/bodies/query-assignment.ts'
+import { assigningQueues } from '../../model/pop/queue-assignment.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
+import { assignmentAccesses, requestModeAccesses } from '../guard/body-rights.ts'
 import { inSteps } from '../in-steps.ts'
 import { queuesResponse, WholeTable } from '../reply/whole-tables.ts'
 
@@ -30,11 +31,12 @@ export const assignmentRequests = {
  * (docs/protocol/requests.md#clients).
  */
 export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): HandlerFamily {
-  const { clients, longRequests, mappings, requestModes, settings } = broker
+  const { clients, longRequests, mappings, settings } = broker
+  const { requestModes } = broker.feature(rocketmqModel)
   const words = { entries: 'request modes', advice: 'read config/messageRequestMode.json in its store' }
   const allModes = new WholeTable(broker.host.clock, words, () => requestModes.table.content())
   const queuesOf = (topic: string) =>
-    broker.lite.index.has(topic)
+    broker.feature(rocketmqModel).lite.index.has(topic)
       ? [{ topic, brokerName: settings.brokerName, queueId: 0 }]
       : routes.queuesOf(topic)
   return {

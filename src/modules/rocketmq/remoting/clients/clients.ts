@@ -1,4 +1,3 @@
-import { clientConfigCheckAccesses, heartbeatAccesses } from '../guard/body-rights.ts'
 import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { ifPresent, onGroup, READS } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
@@ -9,7 +8,9 @@ import { encodeConsumerList } from '../../../../protocol/body/consumer-list.ts'
 import { readingHeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { GroupStarts } from '../consume/group-starts.ts'
+import { clientConfigCheckAccesses, heartbeatAccesses } from '../guard/body-rights.ts'
 import type { Senders } from '../guard/senders.ts'
 import { inSteps } from '../in-steps.ts'
 import type { ClientChannels } from './client-channels.ts'
@@ -29,7 +30,8 @@ export function clientHandlers(
   starts: GroupStarts,
   senders: Senders,
 ): HandlerFamily {
-  const { clients, locks, members, settings } = broker
+  const { clients, settings } = broker
+  const { locks, members } = broker.feature(rocketmqModel)
   // all members of a group ask for the same list after a change
   const encodedLists = new WeakMap<readonly string[], Buffer>()
   return {
@@ -76,7 +78,7 @@ export function clientHandlers(
       return { body }
     },
     [RequestCode.CHECK_CLIENT_CONFIG]: inSteps(broker, function* ({ body }) {
-      broker.filters.check((yield* readingClientConfigCheck(body)).subscriptionData)
+      broker.feature(rocketmqModel).filters.check((yield* readingClientConfigCheck(body)).subscriptionData)
       return {}
     }),
   }

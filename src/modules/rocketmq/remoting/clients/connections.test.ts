@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
-import { TestPops } from '../../test-kit/test-pops.ts'
 import { decodeConsumerConnection } from '../../../../protocol/body/consumer-connection.ts'
-import { decodeGroupSubscription } from '../../model/bodies/group-subscription.ts'
 import { decodeConsumerStatusTable, encodeConsumerStatus } from '../../../../protocol/body/offset-table.ts'
-import { decodeProducerConnection, decodeProducerTable } from '../../../../protocol/body/producer-connection.ts'
+import {
+  decodeProducerConnection,
+  decodeProducerTable,
+} from '../../../../protocol/body/producer-connection.ts'
 import { decodeTopicList } from '../../../../protocol/body/topic-list.ts'
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
 import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
@@ -15,6 +15,9 @@ import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { decodeMessage } from '../../../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../../../protocol/message/message-id.ts'
 import { ConnectionBudget } from '../../../../transport/connection-budget.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { decodeGroupSubscription } from '../../model/bodies/group-subscription.ts'
+import { TestPops } from '../../test-kit/test-pops.ts'
 import { ask, bodyOf } from '../test-kit/test-request.ts'
 import { type ClientCalls, connectionHandlers } from './connections.ts'
 
@@ -50,8 +53,8 @@ class FakeClients implements ClientCalls {
   }
 }
 
-function setUp(t: TestContext): { test: BrokerFixture; clients: FakeClients; family: HandlerFamily } {
-  const test = BrokerFixture.open()
+function setUp(t: TestContext): { test: ModuleFixture; clients: FakeClients; family: HandlerFamily } {
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   const clients = new FakeClients()
   return {

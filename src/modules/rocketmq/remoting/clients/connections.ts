@@ -11,16 +11,17 @@ import {
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { Client, ConsumerGroup } from '../../../../broker/topics/clients/consumer-group.ts'
-import { subscriptionOf } from '../../model/pull/implicit-subscription.ts'
 import type { ClientConnection } from '../../../../protocol/body/client-connection.ts'
 import { type ClientKind, languageFor } from '../../../../protocol/body/client-kind.ts'
 import {
   type ConsumerConnection,
   consumerConnectionJson,
 } from '../../../../protocol/body/consumer-connection.ts'
-import { encodeGroupSubscription } from '../../model/bodies/group-subscription.ts'
 import { decodeConsumerStatus, encodeConsumerStatusTable } from '../../../../protocol/body/offset-table.ts'
-import { encodeProducerConnection, encodeProducerTable } from '../../../../protocol/body/producer-connection.ts'
+import {
+  encodeProducerConnection,
+  encodeProducerTable,
+} from '../../../../protocol/body/producer-connection.ts'
 import { encodeTopicList } from '../../../../protocol/body/topic-list.ts'
 import { languageName } from '../../../../protocol/frame/language.ts'
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
@@ -31,6 +32,8 @@ import { parseOffsetMessageId } from '../../../../protocol/message/message-id.ts
 import { WITH_LISTED } from '../../../../protocol/model/listed-client.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
 import type { ConnectionBudget } from '../../../../transport/connection-budget.ts'
+import { encodeGroupSubscription } from '../../model/bodies/group-subscription.ts'
+import { subscriptionOf } from '../../model/pull/implicit-subscription.ts'
 import { tableBody } from '../reply/whole-tables.ts'
 import type { ClientChannels } from './client-channels.ts'
 import { consumeResultOf, runningInfoOf } from './foreign-clients.ts'

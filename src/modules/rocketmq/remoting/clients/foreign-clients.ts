@@ -20,7 +20,8 @@ export async function runningInfoOf(
   { channel, connectionId, version, versionText }: Client,
   stacks: Promise<string> | undefined,
 ): Promise<Response> {
-  const { groups, startedMs } = broker
+  const { groups } = broker
+  const { startedMs } = broker.lifecycle
   const properties = new Map([
     ['PROP_CLIENT_VERSION', versionText ?? versionName(version)],
     ['PROP_CONSUMEORDERLY', String(groups.get(group.name)?.consumeMessageOrderly ?? false)],

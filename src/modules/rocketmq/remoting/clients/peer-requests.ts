@@ -3,8 +3,8 @@ import { both, ifPresent, onCluster, onTopic } from '../../../../auth/requests/r
 import type { PeerCalls } from '../../../../cluster/peer-calls.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
-import { GRPC_CALL, GRPC_ROUTE } from '../../model/bodies/grpc-calls.ts'
 import { KAFKA_CALL, KAFKA_NODES } from '../../../../protocol/peer/kafka-calls.ts'
+import { GRPC_CALL, GRPC_ROUTE } from '../../model/bodies/grpc-calls.ts'
 
 export const peerRequests = {
   TERN_GET_GRPC_ROUTE: asQuery(both(onCluster('Get'), ifPresent('create', onTopic('topic', 'Create')))),

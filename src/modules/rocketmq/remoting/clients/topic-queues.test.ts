@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import { Placements } from '../../../../cluster/placements.ts'
 import { encodeTopicRouteData } from '../../../../protocol/body/topic-route-data.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { readableQueuesOf } from './topic-queues.ts'
 
 const ROUTE = encodeTopicRouteData(
@@ -34,7 +34,7 @@ const ANSWER = {
 
 describe('readableQueuesOf', () => {
   it('uses the last known routes while no NameServer responds', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     let isUp = true
     const placements = new Placements(
@@ -58,7 +58,7 @@ describe('readableQueuesOf', () => {
   })
 
   it('does not wait for a NameServer that does not respond', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     const placements = new Placements(
       test.host,
@@ -76,7 +76,7 @@ describe('readableQueuesOf', () => {
   })
 
   it('requests a topic from the NameServers at most twice a minute, and reads its own queues from its table', async (t) => {
-    const test = BrokerFixture.open()
+    const test = ModuleFixture.open()
     t.after(() => test.close())
     test.topic('orders', 1)
     let askedCount = 0

@@ -1,10 +1,7 @@
-import { batchAckAccesses } from '../guard/body-rights.ts'
 import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onConsumed } from '../../../../auth/requests/rights.ts'
 import { forEachInSteps, type Steps } from '../../../../base/steps.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { AckDone, HeldMessage } from '../../model/pop/pop-acks.ts'
-import { type BatchAck, readingBatchAcks } from '../../model/bodies/batch-ack.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
@@ -13,6 +10,10 @@ import { ORDER_REVIVE_QUEUE_ID, parsePopHandle } from '../../../../protocol/mess
 import { lightNameOf } from '../../../../protocol/model/lite-names.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
+import { type BatchAck, readingBatchAcks } from '../../model/bodies/batch-ack.ts'
+import type { AckDone, HeldMessage } from '../../model/pop/pop-acks.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
+import { batchAckAccesses } from '../guard/body-rights.ts'
 import { inSteps } from '../in-steps.ts'
 
 export const ackRequests = {
@@ -29,21 +30,28 @@ export function popAckHandlers(broker: Broker): Readonly<Record<number, FastHand
   return {
     [RequestCode.ACK_MESSAGE]: (connection, header) => {
       const message = heldMessageOf(header)
-      broker.acksOf(message).ack(message, responder(broker, connection, header))
+      broker
+        .feature(rocketmqModel)
+        .acksOf(message)
+        .ack(message, responder(broker, connection, header))
     },
     [RequestCode.CHANGE_MESSAGE_INVISIBLETIME]: (connection, header) => {
       const invisibleMs = Math.max(header.requiredInteger('invisibleTime'), 0)
       const done = responder(broker, connection, header)
       const message = heldMessageOf(header)
-      if (header.optionalBoolean('suspend')) broker.lite.flights.suspend(message, invisibleMs)
-      broker.acksOf(message).changeInvisible(message, invisibleMs, (handle) => {
-        const extFields = handle && {
-          popTime: String(handle.popTimeMs),
-          invisibleTime: String(handle.invisibleMs),
-          reviveQid: String(handle.reviveQueueId),
-        }
-        done(handle !== undefined, extFields && { extFields })
-      })
+      if (header.optionalBoolean('suspend'))
+        broker.feature(rocketmqModel).lite.flights.suspend(message, invisibleMs)
+      broker
+        .feature(rocketmqModel)
+        .acksOf(message)
+        .changeInvisible(message, invisibleMs, (handle) => {
+          const extFields = handle && {
+            popTime: String(handle.popTimeMs),
+            invisibleTime: String(handle.invisibleMs),
+            reviveQid: String(handle.reviveQueueId),
+          }
+          done(handle !== undefined, extFields && { extFields })
+        })
     },
   }
 }
@@ -59,16 +67,19 @@ export function batchAckHandlers(broker: Broker): HandlerFamily {
         done = (isStored) => resolve(isStored ? {} : notStored(broker))
       })
       const hasLight = yield* ackingLight(broker, batch)
-      yield* broker.pops.acks.ackingAll(batch, (isStored) =>
-        isStored && hasLight ? broker.queues.whenStored(done) : done(isStored),
-      )
+      yield* broker
+        .feature(rocketmqModel)
+        .pops.acks.ackingAll(batch, (isStored) =>
+          isStored && hasLight ? broker.queues.whenStored(done) : done(isStored),
+        )
       return response
     }),
   }
 }
 
 /** @returns whether the batch names a lite topic or an LMQ. `PopAcks` skips those */
-function* ackingLight({ lite }: Broker, batch: readonly BatchAck[]): Steps<boolean> {
+function* ackingLight(broker: Broker, batch: readonly BatchAck[]): Steps<boolean> {
+  const { lite } = broker.feature(rocketmqModel)
   let hasLight = false
   for (const ack of batch) {
     if (!lite.index.has(ack.topic)) continue

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { LOCK_MS_MAX } from '../../model/locks/queue-locks.ts'
 import { encodeHeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
 import { decodeLockedQueues, encodeLockBatch } from '../../../../protocol/body/lock-batch.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { tagSubscription } from '../../../../protocol/model/subscription-data.ts'
 import { parseTagExpression } from '../../../../protocol/model/tag-expression.ts'
+import { LOCK_MS_MAX } from '../../model/locks/queue-locks.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { type TestConnection, TestGateway } from '../test-kit/test-gateway.ts'
 
 const GROUP = 'billing'
@@ -149,7 +150,7 @@ describe('queues that are consumed in order', () => {
     assert.equal(committed(), 6, 'neither by a commit nor by a pull')
     assert.equal(await young.pull(7), ResponseCode.SUCCESS)
     assert.equal(committed(), 7)
-    assert.equal(gateway.test.broker.commitGuard.refused, 2)
+    assert.equal(gateway.test.broker.feature(rocketmqModel).commitGuard.refused, 2)
   })
 
   it('reject lower offsets of a former holder after another client has unlocked them', async (t) => {

@@ -1,4 +1,3 @@
-import { lockAccesses } from '../guard/body-rights.ts'
 import { asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { forPartsInSteps } from '../../../../base/steps.ts'
 import type { Broker } from '../../../../broker/broker.ts'
@@ -8,6 +7,8 @@ import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { writeInSteps } from '../../../../protocol/json/sliced-json.ts'
 import type { MessageQueue } from '../../../../protocol/model/message-queue.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
+import { lockAccesses } from '../guard/body-rights.ts'
 import { inSteps } from '../in-steps.ts'
 
 export const lockRequests = {
@@ -31,7 +32,9 @@ export function lockHandlers(broker: Broker): HandlerFamily {
         // locks of non-existing queues would allow clients to fill the memory
         const existing = [...physical.keys()].filter((queue) => isThere(broker, queue))
         const nowMs = broker.host.clock.nowMs()
-        for (const queue of broker.locks.lock(consumerGroup, clientId, existing, nowMs, peer.id))
+        for (const queue of broker
+          .feature(rocketmqModel)
+          .locks.lock(consumerGroup, clientId, existing, nowMs, peer.id))
           locked.push(physical.get(queue) ?? queue)
       })
       return { body: Buffer.concat(yield* writeInSteps(lockedQueuesJson(locked), {})) }
@@ -39,7 +42,9 @@ export function lockHandlers(broker: Broker): HandlerFamily {
     [RequestCode.UNLOCK_BATCH_MQ]: inSteps(broker, function* ({ body }) {
       const { consumerGroup, clientId, queues } = yield* readingLockBatch(body)
       yield* forPartsInSteps(queues, (part) =>
-        broker.locks.unlock(consumerGroup, clientId, [...physicalQueues(broker, part).keys()]),
+        broker
+          .feature(rocketmqModel)
+          .locks.unlock(consumerGroup, clientId, [...physicalQueues(broker, part).keys()]),
       )
       return {}
     }),

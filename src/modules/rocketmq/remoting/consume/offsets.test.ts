@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { BrokerFixture, TEST_START_MS, testSettings } from '../../../../broker/test-kit/broker-fixture.ts'
+import { TEST_START_MS, testSettings } from '../../../../broker/test-kit/broker-fixture.ts'
 import { Placements } from '../../../../cluster/placements.ts'
 import { type ConsumerData, encodeHeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
@@ -8,6 +8,7 @@ import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { tagSubscription } from '../../../../protocol/model/subscription-data.ts'
 import { parseTagExpression } from '../../../../protocol/model/tag-expression.ts'
 import { RequestDispatcher } from '../../../../remoting/request-dispatcher.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { StaticTopics } from '../static-topics/static-topics.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 import { ask } from '../test-kit/test-request.ts'
@@ -18,7 +19,7 @@ import { StartEnds } from './start-ends.ts'
 async function setUp(
   t: TestContext,
 ): Promise<(code: number, more?: object) => Promise<Record<string, string>>> {
-  const test = BrokerFixture.open()
+  const test = ModuleFixture.open()
   t.after(() => test.close())
   test.topic('orders')
   for (let i = 0; i < 3; i++) {

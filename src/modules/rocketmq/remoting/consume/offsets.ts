@@ -3,6 +3,7 @@ import { onConsumed, onTopic, onTopicOrConsumed, READS } from '../../../../auth/
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import { noOffset } from '../../../../broker/topics/offsets/offset-queries.ts'
+import { requireOffsetRoom } from '../../../../broker/topics/offsets/offset-room.ts'
 import type { LedQueue } from '../../../../broker/topics/static/static-topic.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
@@ -13,6 +14,7 @@ import { logicalOffset } from '../../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { StaticTopics } from '../static-topics/static-topics.ts'
 import type { GroupStarts } from './group-starts.ts'
 import type { StartEnds } from './start-ends.ts'
@@ -35,7 +37,8 @@ export function consumerOffsetHandlers(
   starts: GroupStarts,
   statics: StaticTopics,
 ): Readonly<Record<number, FastHandler>> {
-  const { lateReaders, lite, mappings, members, queries } = broker
+  const { lateReaders, mappings, queries } = broker
+  const { lite, members } = broker.feature(rocketmqModel)
   return {
     [RequestCode.QUERY_CONSUMER_OFFSET]: (connection, header) => {
       const group = header.requiredText('consumerGroup')
@@ -68,7 +71,7 @@ export function consumerOffsetHandlers(
       const group = header.requiredText('consumerGroup')
       const offset = header.requiredInteger('commitOffset')
       const queue = scannedQueue(header)
-      if (!header.isOneway) broker.requireOffsetRoom()
+      if (!header.isOneway) requireOffsetRoom(broker)
       let done: Promise<void> | undefined
       if (lite.index.has(queue.topic)) lite.pulls.commit(group, queue, offset)
       else if (mappings.get(queue.topic)) {
@@ -84,11 +87,9 @@ export function consumerOffsetHandlers(
 }
 
 /** Requests for the first and last offset of queues, and for offsets by time. */
-export function queueOffsetHandlers(
-  { lateReaders, lite, queries }: Broker,
-  ends: StartEnds,
-  statics: StaticTopics,
-): HandlerFamily {
+export function queueOffsetHandlers(broker: Broker, ends: StartEnds, statics: StaticTopics): HandlerFamily {
+  const { lateReaders, queries } = broker
+  const { lite } = broker.feature(rocketmqModel)
   const logical = statics.offsets
   const queriesOf = (request: Request) => (lite.index.has(queueOf(request).topic) ? lite.pulls : queries)
   const ledOf = (request: Request): LedQueue | undefined =>

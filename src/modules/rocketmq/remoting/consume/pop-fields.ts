@@ -1,6 +1,4 @@
 import { lowestOf } from '../../../../base/lists.ts'
-import type { LightPop } from '../../model/lite/consume/light-pops.ts'
-import type { PopRequest, PopResult } from '../../model/pop/pop-request.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import {
   messageOffsetInfo,
@@ -9,6 +7,8 @@ import {
   queueOrderCountInfo,
   startOffsetInfo,
 } from '../../../../protocol/message/pop-handle.ts'
+import type { LightPop } from '../../model/lite/consume/light-pops.ts'
+import type { PopRequest, PopResult } from '../../model/pop/pop-request.ts'
 
 /** Value of `initMode` for new groups that start at the end (ConsumeInitMode). */
 const INIT_MODE_MAX = 1

@@ -2,12 +2,13 @@ import { asQuery, type Declarations } from '../../../../auth/requests/declaratio
 import { onConsumed } from '../../../../auth/requests/rights.ts'
 import type { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { NotificationWaiter } from '../../model/pop/pop-notifications.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
+import type { NotificationWaiter } from '../../model/pop/pop-notifications.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Senders } from '../guard/senders.ts'
 
 export const popPollingRequests = {
@@ -19,7 +20,7 @@ export function popNotificationHandlers(
   broker: Broker,
   senders: Senders,
 ): Readonly<Record<number, FastHandler>> {
-  const { popNotifications } = broker
+  const { popNotifications } = broker.feature(rocketmqModel)
   const query: FastHandler = (connection, header) => {
     const request = {
       group: header.requiredText('consumerGroup'),

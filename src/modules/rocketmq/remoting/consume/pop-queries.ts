@@ -1,10 +1,11 @@
 import { asChange, asQuery, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onCluster, onConsumed, READS } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { GroupQueue } from '../../model/pop/pop-order.ts'
 import type { HandlerFamily, Request } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
+import type { GroupQueue } from '../../model/pop/pop-order.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Senders } from '../guard/senders.ts'
 
 export const popQueryRequests = {
@@ -18,7 +19,8 @@ export const popQueryRequests = {
  * Requests of tools and gateways about messages to pop, which take none
  * (docs/protocol/requests.md#queries-about-pops).
  */
-export function popQueryHandlers({ popRequests, pops }: Broker, senders: Senders): HandlerFamily {
+export function popQueryHandlers(broker: Broker, senders: Senders): HandlerFamily {
+  const { popRequests, pops } = broker.feature(rocketmqModel)
   return {
     [RequestCode.PEEK_MESSAGE]: async (request) => {
       const result = await pops.peek(

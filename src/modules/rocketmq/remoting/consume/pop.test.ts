@@ -2,13 +2,15 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { FaultyDisk } from '../../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
-import { encodeBatchAcks } from '../../model/bodies/batch-ack.ts'
+import { TEST_START_MS, testHost } from '../../../../broker/test-kit/broker-fixture.ts'
 import { SerializeType } from '../../../../protocol/frame/frame.ts'
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { decodeMessages } from '../../../../protocol/message/message-codec.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { encodeBatchAcks } from '../../model/bodies/batch-ack.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { type TestConnection, TestGateway } from '../test-kit/test-gateway.ts'
 
 const GROUP = 'billing'
@@ -120,7 +122,7 @@ describe('pops through the RocketMQ gateway', () => {
 
   it('read very many queues in several turns, and find messages that arrive in queues already read', async (t) => {
     const { gateway, client } = await setUp(t, 4096)
-    const { popper } = gateway.test.broker.pops
+    const { popper } = gateway.test.broker.feature(rocketmqModel).pops
     const take = popper.take.bind(popper)
     const others: number[] = []
     let parts = 0
@@ -146,7 +148,7 @@ describe('pops through the RocketMQ gateway', () => {
 
   it('have notifications that read very many queues in several turns', async (t) => {
     const { gateway, client } = await setUp(t, 4096)
-    const { popper } = gateway.test.broker.pops
+    const { popper } = gateway.test.broker.feature(rocketmqModel).pops
     const hasMessages = popper.hasMessages.bind(popper)
     let parts = 0
     popper.hasMessages = (query, result) => {
@@ -170,7 +172,7 @@ describe('pops through the RocketMQ gateway', () => {
 
   it('are rejected when the broker stops, even while they read very many queues', async (t) => {
     const { gateway, client } = await setUp(t, 4096)
-    const { popper } = gateway.test.broker.pops
+    const { popper } = gateway.test.broker.feature(rocketmqModel).pops
     const take = popper.take.bind(popper)
     let parts = 0
     popper.take = (pop, result) => {
@@ -206,7 +208,7 @@ describe('pops through the RocketMQ gateway', () => {
   it('get the intact messages next to damaged records [sweep]', async (t) => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
-    const before = BrokerFixture.open({ host: testHost(disk, clock) })
+    const before = ModuleFixture.open({ host: testHost(disk, clock) })
     before.topic('orders', 1)
     for (const body of ['m0', 'm1', 'm2']) await before.send({ topic: 'orders', body })
     const places = (await before.messages('orders')).map(({ commitLogOffset }) => commitLogOffset)

@@ -3,15 +3,16 @@ import { onConsumed } from '../../../../auth/requests/rights.ts'
 import type { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
 import type { SubscriptionGroupTable } from '../../../../broker/tables/metadata/subscription-group-table.ts'
-import { retryLimitOf } from '../../model/pop/check-points/retry-limit.ts'
-import type { PopRequest, PopResult } from '../../model/pop/pop-request.ts'
-import type { PopWaiter } from '../../model/pop/pop-requests.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
+import { retryLimitOf } from '../../model/pop/check-points/retry-limit.ts'
+import type { PopRequest, PopResult } from '../../model/pop/pop-request.ts'
+import type { PopWaiter } from '../../model/pop/pop-requests.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Senders } from '../guard/senders.ts'
 import { litePopFieldsOf, litePopOf, popFieldsOf, popRequestOf } from './pop-fields.ts'
 
@@ -25,10 +26,9 @@ export const popMessageRequests = {
  * RocketMQ measures it from `bornTime` and rejects pops that are too old. `bornTime` comes from the
  * client's clock, so a client whose clock is 16 s slow would never get a message.
  */
-export function popHandlers(
-  { groups, lite, popRequests }: Broker,
-  senders: Senders,
-): Readonly<Record<number, FastHandler>> {
+export function popHandlers(broker: Broker, senders: Senders): Readonly<Record<number, FastHandler>> {
+  const { groups } = broker
+  const { lite, popRequests } = broker.feature(rocketmqModel)
   const pop: FastHandler = (connection, header) => {
     const pollMs = header.requiredInteger('pollTime')
     const given = popRequestOf(header, connection.id)

@@ -1,11 +1,12 @@
 import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { onConsumed } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { PullRequest } from '../../model/pull/message-puller.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
+import type { PullRequest } from '../../model/pull/message-puller.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { Senders } from '../guard/senders.ts'
 import { lightPullResponse } from '../reply/light-pull-response.ts'
 import { PullResponse } from '../reply/pull-response.ts'
@@ -30,10 +31,12 @@ export const pullRequests = {
 
 /** PULL_MESSAGE and LITE_PULL_MESSAGE (docs/protocol/requests.md#pull). */
 export function pullHandlers(
-  { lite, mappings, pulls }: Broker,
+  broker: Broker,
   statics: StaticTopics,
   senders: Senders,
 ): Readonly<Record<number, FastHandler>> {
+  const { mappings } = broker
+  const { lite, pulls } = broker.feature(rocketmqModel)
   const pull: FastHandler = (connection, header) => {
     const sysFlag = header.requiredInteger('sysFlag')
     const request = requestOf(header, sysFlag, connection.id)

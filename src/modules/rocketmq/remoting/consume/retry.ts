@@ -6,6 +6,7 @@ import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { consumerCauseOf } from '../../../../protocol/message/dead-letter-reason.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 
 export const retryRequests = {
   CONSUMER_SEND_MSG_BACK: asTraffic(toSendBack, { readsRecord: offsetField('offset') }),
@@ -20,7 +21,7 @@ export function retryHandlers(broker: Broker): HandlerFamily {
     [RequestCode.CONSUMER_SEND_MSG_BACK]: async (request) => {
       const physicalOffset = request.integer('offset')
       const hasLimit = request.version >= ClientVersion.V3_4_9
-      const result = await broker.retry.sendBack({
+      const result = await broker.feature(rocketmqModel).retry.sendBack({
         group: request.text('group'),
         physicalOffset,
         delayLevel: request.integer('delayLevel'),

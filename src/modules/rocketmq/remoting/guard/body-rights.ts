@@ -1,22 +1,22 @@
 // The permissions for requests whose bodies name topics and groups. They read a body as its handler does.
 
+import { consumingAccess, groupAccess, topicAccess } from '../../../../auth/accesses.ts'
+import type { Access } from '../../../../auth/policy.ts'
 import { pushAll } from '../../../../base/lists.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../../base/steps.ts'
-import { readingBatchAcks } from '../../model/bodies/batch-ack.ts'
 import { readingClientConfigCheck } from '../../../../protocol/body/client-config-check.ts'
 import { readingHeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
 import { readingLockBatch } from '../../../../protocol/body/lock-batch.ts'
 import { decodeMessageRequestMode } from '../../../../protocol/body/message-request-mode.ts'
-import { decodeAssignmentQuery } from '../../model/bodies/query-assignment.ts'
 import { JsonFields } from '../../../../protocol/json/json-fields.ts'
-import { readingLiteSubscriptions } from '../../model/lite/lite-subscription.ts'
 import {
   decodeSubscriptionGroupConfig,
   readingSubscriptionGroupList,
 } from '../../../../protocol/model/subscription-group-config.ts'
 import { readingTopicConfigList } from '../../../../protocol/model/topic-config.ts'
-import { consumingAccess, groupAccess, topicAccess } from '../../../../auth/accesses.ts'
-import type { Access } from '../../../../auth/policy.ts'
+import { readingBatchAcks } from '../../model/bodies/batch-ack.ts'
+import { decodeAssignmentQuery } from '../../model/bodies/query-assignment.ts'
+import { readingLiteSubscriptions } from '../../model/lite/lite-subscription.ts'
 
 export function* heartbeatAccesses(body: Buffer): Steps<Access[]> {
   const accesses: Access[] = []

@@ -335,7 +335,7 @@ describe('a waiting request [sweep]', () => {
   it('waits for the pull quota of its own user', async (t) => {
     for (const code of ['PULL_MESSAGE', 'POP_MESSAGE'] as const) {
       const { bodies, post, send, test } = await start(t)
-      test.broker.setQuotas('pull client:* 1/s')
+      test.broker.quotas.setRules('pull client:* 1/s')
       for (let count = 0; count < 3; count++) await send('orders')
       for (const user of ['ann', 'bob'])
         assert.equal((await bodies(user, code, { topic: 'orders', consumerGroup: user })).length, 3)

@@ -11,16 +11,16 @@ import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../../base/host/simulated/virtual-clock.ts'
 import { SMALL_BODY_BYTES } from '../../../../base/long-requests.ts'
 import { runToEnd } from '../../../../base/steps.ts'
-import { encodeBatchAcks } from '../../model/bodies/batch-ack.ts'
 import { encodeHeartbeatData } from '../../../../protocol/body/heartbeat-data.ts'
 import { encodeLockBatch } from '../../../../protocol/body/lock-batch.ts'
 import { FRAME_PREFIX_BYTES, SerializeType } from '../../../../protocol/frame/frame.ts'
 import { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { encodeCommand } from '../../../../protocol/frame/remoting-command.ts'
-import { RequestCode, type RequestCodeName, requestCodeName } from '../../../../protocol/frame/request-code.ts'
+import { RequestCode, requestCodeName } from '../../../../protocol/frame/request-code.ts'
 import { RequestSigner } from '../../../../protocol/frame/signature.ts'
-import { hostRequests } from '../../../amqp/admin/requests/host-requests.ts'
-import { declarationOf } from '../requests.ts'
+import { ALL_CODES, allRequests } from '../../../../server/test-kit/test-requests.ts'
+import { amqpCalls } from '../../../amqp/admin/calls.ts'
+import { encodeBatchAcks } from '../../model/bodies/batch-ack.ts'
 import { RequestGuard } from './request-guard.ts'
 import { Sources } from './sources.ts'
 
@@ -75,7 +75,7 @@ class Bench {
     const host = { clock: new VirtualClock(0), log: { debug() {}, info: note, warn: note, error: note } }
     this.guard = new RequestGuard({
       access: testAccess({ host, quotas: undefined }, { authority: new UserAuthority(users, acls, true) }),
-      declarationOf,
+      declarationOf: allRequests.declarationOf,
       sources: new Sources('key'),
       clusterName: 'c',
       topicOfRecord,
@@ -236,11 +236,11 @@ describe('the rights to requests', () => {
   })
 
   it('R25: exist only for the codes of RocketMQ, among all 65,536 and those of pop [sweep]', () => {
-    const known = new Set<number>(Object.values(RequestCode))
+    const known = new Set<number>(Object.values(ALL_CODES))
     const wide = Array.from({ length: 300 }, (_, index) => 200_000 + index)
     for (const code of [...Array(65_536).keys(), ...wide, -1, 2 ** 31 - 1]) {
       if (known.has(code)) continue
-      assert.equal(declarationOf(code), undefined, `code ${code}`)
+      assert.equal(allRequests.declarationOf(code), undefined, `code ${code}`)
       // checks complete requests for some of the codes
       if (code % 61 !== 0) continue
       assert.match(
@@ -252,7 +252,7 @@ describe('the rights to requests', () => {
   })
 
   it('are denied without an access key or with a wrong signature, for every code', () => {
-    for (const code of Object.values(RequestCode)) {
+    for (const code of Object.values(ALL_CODES)) {
       const { extFields, body } = aboutMine(code)
       const anonymous = encodeCommand({ code, opaque: 1, extFields, body }, SerializeType.JSON)
       assert.equal(bench.refusal(anonymous), 'the request is not signed')
@@ -265,7 +265,7 @@ describe('the rights to requests', () => {
   })
 
   it('G21: are decided by the table for every code and every kind of user (R25, issue apache/rocketmq#5970) [sweep]', () => {
-    const allowed: Record<string, RequestCodeName[]> = {
+    const allowed: Record<string, string[]> = {
       reader: [],
       writer: [],
       tenant: [],
@@ -287,12 +287,12 @@ describe('the rights to requests', () => {
       'TERN_TAIL_FILTER',
       'TERN_PUBLISH_TO_SESSIONS',
       // test/e2e/queue-verbs.test.ts proves that each of their handlers checks the virtual host
-      ...Object.keys(hostRequests).filter((name) => name !== 'TERN_REPORT_QUEUES'),
+      ...Object.keys(amqpCalls).filter((name) => name !== 'TERN_REPORT_QUEUES'),
     ]
-    for (const [name, code] of Object.entries(RequestCode)) {
+    for (const [name, code] of Object.entries(ALL_CODES)) {
       for (const [user, names] of Object.entries(allowed))
         if (user !== 'root' && forAll.includes(name)) assert.ok(bench.mayDo(user, aboutMine(code)), name)
-        else if (bench.mayDo(user, aboutMine(code))) names.push(name as RequestCodeName)
+        else if (bench.mayDo(user, aboutMine(code))) names.push(name)
     }
     assert.deepEqual(allowed.reader?.sort(), [
       'ACK_MESSAGE',
@@ -348,7 +348,7 @@ describe('the rights to requests', () => {
     ])
     assert.deepEqual(allowed.tenant, [])
     assert.deepEqual(allowed.nobody, [])
-    const all = Object.keys(RequestCode) as RequestCodeName[]
+    const all = Object.keys(ALL_CODES)
     const forNobody = all.filter((name) => !allowed.root?.includes(name))
     assert.deepEqual(forNobody.sort(), [
       'BROKER_CLOSE_CHANNEL_REQUEST',
@@ -367,7 +367,9 @@ describe('the rights to requests', () => {
     ])
     // no policy gives the rights of a broker
     assert.deepEqual(
-      allowed.root?.filter((name) => !bench.mayDo('admin', aboutMine(RequestCode[name]))).sort(),
+      allowed.root
+        ?.filter((name) => !bench.mayDo('admin', aboutMine(ALL_CODES[name] ?? assert.fail(name))))
+        .sort(),
       [
         'TERN_ADD_READERS',
         'TERN_ADOPT_GROUP',

@@ -2,16 +2,20 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { SlaveRule } from '../../../../auth/requests/declaration.ts'
 import { runToEnd } from '../../../../base/steps.ts'
-import { RequestCode, type RequestCodeName } from '../../../../protocol/frame/request-code.ts'
+import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { prettyFastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
-import { declarationOf } from '../requests.ts'
+import { ALL_CODES, allRequests } from '../../../../server/test-kit/test-requests.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 
 const MASTER = '10.0.0.9:10911'
 
 async function connectToSlave(t: TestContext, slaveReadEnable: boolean) {
-  const gateway = await TestGateway.open({ settings: { isSlave: true, slaveReadEnable } })
+  const gateway = await TestGateway.open(
+    { settings: { isSlave: true, slaveReadEnable } },
+    undefined,
+    allRequests,
+  )
   t.after(() => gateway.close())
   const { broker } = gateway.test
   const none = { address: '', brokerId: 1, processId: 1, logEnd: 0, lagBytes: 0, lagMs: 0, isInSync: true }
@@ -25,9 +29,11 @@ async function connectToSlave(t: TestContext, slaveReadEnable: boolean) {
   return Object.assign(ask, { topics: broker.topics })
 }
 
-function namesWith(rule: SlaveRule): RequestCodeName[] {
-  const all = Object.keys(RequestCode) as RequestCodeName[]
-  const names = all.filter((name) => declarationOf(RequestCode[name])?.atSlave === rule)
+function namesWith(rule: SlaveRule): string[] {
+  const all = Object.keys(ALL_CODES)
+  const names = all.filter(
+    (name) => allRequests.declarationOf(ALL_CODES[name] ?? assert.fail(name))?.atSlave === rule,
+  )
   assert.notDeepEqual(names, [])
   return names
 }
@@ -36,14 +42,14 @@ describe('SlaveGuard', () => {
   it('refuses requests that only a master can handle, with the codes of RocketMQ', async (t) => {
     const ask = await connectToSlave(t, true)
     for (const name of namesWith('write')) {
-      const response = await ask(RequestCode[name])
+      const response = await ask(ALL_CODES[name] ?? assert.fail(name))
       assert.equal(response?.code, ResponseCode.SYSTEM_BUSY, name)
       assert.match(response.remark ?? '', new RegExp(`slave of ${MASTER}`))
       // an overloaded master has the same code, but clients need not search for another one then
       assert.equal(response.extFields.isSlave, 'true', name)
     }
     for (const name of namesWith('change')) {
-      const response = await ask(RequestCode[name])
+      const response = await ask(ALL_CODES[name] ?? assert.fail(name))
       assert.equal(response?.code, ResponseCode.SLAVE_NOT_AVAILABLE, name)
       assert.match(response.remark ?? '', new RegExp(`slave of ${MASTER}. Send this request to the master`))
     }
@@ -53,7 +59,7 @@ describe('SlaveGuard', () => {
     for (const isReadable of [false, true]) {
       const ask = await connectToSlave(t, isReadable)
       for (const name of namesWith('read')) {
-        const response = await ask(RequestCode[name])
+        const response = await ask(ALL_CODES[name] ?? assert.fail(name))
         assert.equal(response?.code === ResponseCode.SYSTEM_BUSY, !isReadable, `${name} ${response?.remark}`)
       }
     }

@@ -1,4 +1,3 @@
-import { liteSubscriptionAccesses } from '../guard/body-rights.ts'
 import { asChange, asQuery, asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { both, onCluster, onGroup, onTopic, READS } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
@@ -11,7 +10,9 @@ import { fastJsonBytes } from '../../../../protocol/json/fastjson-writer.ts'
 import { liteRulesOf } from '../../../../protocol/model/lite-attributes.ts'
 import { LiteError } from '../../../../protocol/model/lite-names.ts'
 import { readingLiteSubscriptions } from '../../model/lite/lite-subscription.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { ClientChannels } from '../clients/client-channels.ts'
+import { liteSubscriptionAccesses } from '../guard/body-rights.ts'
 import type { Senders } from '../guard/senders.ts'
 
 export const liteRequests = {
@@ -26,7 +27,7 @@ export const liteRequests = {
 
 /** Subscriptions to lite topics, and the reports of the tools (docs/protocol/requests.md). */
 export function liteHandlers(broker: Broker, channels: ClientChannels, senders: Senders): HandlerFamily {
-  const { reports, subscriptions } = broker.lite
+  const { reports, subscriptions } = broker.feature(rocketmqModel).lite
   const shownGroups = (request: Request) => senders.reported(request)?.hasGroup ?? (() => true)
   return {
     [RequestCode.LITE_SUBSCRIPTION_CTL]: (request) => subscribe(broker, channels, request),
@@ -60,11 +61,9 @@ export function liteHandlers(broker: Broker, channels: ClientChannels, senders: 
   }
 }
 
-async function subscribe(
-  { lite, longRequests }: Broker,
-  channels: ClientChannels,
-  request: Request,
-): Promise<Response> {
+async function subscribe(broker: Broker, channels: ClientChannels, request: Request): Promise<Response> {
+  const { longRequests } = broker
+  const { lite } = broker.feature(rocketmqModel)
   const { id } = request.peer
   try {
     for (const change of await longRequests.run(request, readingLiteSubscriptions(request.body))) {

@@ -15,6 +15,7 @@ import {
   type RequestSink,
 } from '../../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../../transport/peer-link.ts'
+import type { RequestTable } from '../requests.ts'
 import { Relay } from './relay.ts'
 import { hasPassingCommit, isForLeader, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
 
@@ -35,6 +36,7 @@ const heldScan = new HeaderScan()
 
 /** Where the requests of clients go now. */
 export interface Routing {
+  readonly requests: RequestTable
   /** The broker of this member. Undefined while it starts again. */
   readonly own: RequestSink | undefined
   /** `self`: that broker. Undefined while there is no leader. */
@@ -114,7 +116,7 @@ export class MemberConnection extends RemotingConnection {
 
   dispatch(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
     const { leader, own } = this.#routing
-    const kind = kindOf(header)
+    const kind = kindOf(this.#routing.requests, header)
     if (kind === 'own' && own) {
       this.#isOwn = true
       own.dispatch(this, header, bodyAt, bodyEnd)
@@ -191,7 +193,7 @@ export class MemberConnection extends RemotingConnection {
     if (old?.isClosed) this.#relay = undefined
     const isWanted = this.#held.length > 0 || this.#introduction.length > 0
     if (!this.#relay && leader && leader !== 'self' && isWanted)
-      this.#relay = new Relay(leader, this, this.#link, () => this.settle())
+      this.#relay = new Relay(leader, this, this.#link, this.#routing.requests, () => this.settle())
     const present = this.#isReady ? (this.#relay ?? own) : undefined
     if (present) this.#introduce(present)
   }
@@ -217,7 +219,7 @@ export class MemberConnection extends RemotingConnection {
     const { waitsForLeader, leader, own } = this.#routing
     const { buffer, frame, sinceMs } = this.#held[0] as Held
     const header = scanOf(frame)
-    const isOwn = kindOf(header) === 'own'
+    const isOwn = kindOf(this.#routing.requests, header) === 'own'
     const isReady = isOwn ? own !== undefined : this.#isReady
     const mayWait = (waitsForLeader || leader !== undefined) && this.#held.length < HELD_MAX
     if (!isReady && mayWait && this.#link.clock.monoMs() - sinceMs < HOLD_MS_MAX) return false
@@ -251,7 +253,7 @@ export class MemberConnection extends RemotingConnection {
 
   #handle(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
     const { own } = this.#routing
-    const kind = kindOf(header)
+    const kind = kindOf(this.#routing.requests, header)
     if (kind === 'pop') this.#output.isAlwaysStrict = true
     else if (kind === 'table') {
       this.#output.isStrict ||= !header.isOneway

@@ -8,6 +8,7 @@ import type { ConnectionBudget } from '../../../../transport/connection-budget.t
 import { ConnectionServer } from '../../../../transport/connection-server.ts'
 import { Pipes } from '../../../contract/pipes.ts'
 import type { LeaderWait, Router } from '../../../contract/service.ts'
+import type { RequestTable } from '../requests.ts'
 import { MemberConnection, type Routing } from './member-connection.ts'
 
 /** The broker of a member, as its port sees it. */
@@ -25,6 +26,7 @@ interface Parts {
 
 /** The connections at the main port of a Raft member. They stay open while its broker starts again. */
 export class MemberPort implements Router, Routing {
+  readonly requests: RequestTable
   readonly server: ConnectionServer<MemberConnection>
   own: RequestSink | undefined
   leader: Routing['leader']
@@ -35,7 +37,8 @@ export class MemberPort implements Router, Routing {
   #isSettled = false
   #isClosing = false
 
-  constructor({ budget, host, turn }: Parts, group: LeaderWait) {
+  constructor({ budget, host, turn }: Parts, group: LeaderWait, requests: RequestTable) {
+    this.requests = requests
     const { clock, log, net } = host
     this.#group = group
     this.#pipes = new Pipes({ budget, host, turn })

@@ -6,13 +6,15 @@ import { encodeCommand } from '../../../../protocol/frame/remoting-command.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../../transport/peer-link.ts'
-import { isLongPoll, ONEWAY_FLAG } from './request-kinds.ts'
+import type { RequestTable } from '../requests.ts'
+import { ONEWAY_FLAG } from './request-kinds.ts'
 import { Upstream } from './upstream.ts'
 
 /** Relays one client's requests to one leader, and the leader's frames back to the client. */
 export class Relay {
   readonly leader: RemoteLeader
   readonly #client: RemotingConnection
+  readonly #requests: RequestTable
   readonly #onChange: () => void
   #upstream: Upstream | undefined
   /** The requests without a response, by their opaque number: whether each is a long poll. */
@@ -21,7 +23,14 @@ export class Relay {
   #isClosed = false
 
   /** @param onChange called when the relay has become open or idle */
-  constructor(leader: RemoteLeader, client: RemotingConnection, link: PeerLink, onChange: () => void) {
+  constructor(
+    leader: RemoteLeader,
+    client: RemotingConnection,
+    link: PeerLink,
+    requests: RequestTable,
+    onChange: () => void,
+  ) {
+    this.#requests = requests
     this.leader = leader
     this.#client = client
     this.#onChange = onChange
@@ -61,7 +70,7 @@ export class Relay {
   send({ code, isOneway, isResponse, opaque }: HeaderScan, frame: Buffer): void {
     this.#upstream?.send(frame)
     if (isResponse || isOneway || this.#open.has(opaque)) return
-    const isPoll = isLongPoll(code)
+    const isPoll = this.#requests.declarationOf(code)?.isLongPoll === true
     this.#open.set(opaque, isPoll)
     if (isPoll) return
     this.#awaitedCount++

@@ -4,22 +4,17 @@ import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { commandOf } from '../../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../../protocol/message/sys-flag.ts'
-import { declarationOf } from '../requests.ts'
+import type { RequestTable } from '../requests.ts'
 
 export const ONEWAY_FLAG = 2
 
-export function kindOf(header: HeaderScan): MemberRule {
+export function kindOf({ declarationOf }: RequestTable, header: HeaderScan): MemberRule {
   const kind = declarationOf(header.code)?.atMember ?? 'table'
   return kind === 'own' && isForLeader(header) ? 'poll' : kind
 }
 
 export function isForLeader(header: HeaderScan): boolean {
   return RELAYED_ON_DEMAND.has(header.code) && header.optionalText(FOR_LEADER) !== undefined
-}
-
-/** Whether the leader may hold the request until messages arrive. */
-export function isLongPoll(code: number): boolean {
-  return declarationOf(code)?.isLongPoll === true
 }
 
 /** Whether a request commits an offset, and its client does not wait for that. */

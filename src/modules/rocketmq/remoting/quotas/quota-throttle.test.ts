@@ -23,7 +23,7 @@ describe('QuotaThrottle', () => {
     const { broker, clock } = gateway.test
     gateway.test.topic('orders', 1)
     await gateway.test.send({ topic: 'orders' })
-    broker.setQuotas('pull topic:orders 10/s')
+    broker.quotas.setRules('pull topic:orders 10/s')
     broker.quotas.charge('pull', { topic: 'orders' }, { messages: 50, bytes: 0, nowMs: clock.monoMs() })
     const client = await gateway.connect()
     const pull = await client.ask(RequestCode.PULL_MESSAGE, PULL)
@@ -38,7 +38,7 @@ describe('QuotaThrottle', () => {
     const gateway = await TestGateway.open()
     const { broker, clock } = gateway.test
     gateway.test.topic('orders', 1)
-    broker.setQuotas('pull topic:orders 10/s')
+    broker.quotas.setRules('pull topic:orders 10/s')
     broker.quotas.charge('pull', { topic: 'orders' }, { messages: 100_000, bytes: 0, nowMs: clock.monoMs() })
     const client = await gateway.connect()
     const pull = await client.ask(RequestCode.PULL_MESSAGE, PULL)

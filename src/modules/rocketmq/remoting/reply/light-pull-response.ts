@@ -1,8 +1,8 @@
-import type { LightPullWaiter } from '../../model/lite/consume/light-pulls.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { MASTER_ID } from '../../../../protocol/model/master-id.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
+import type { LightPullWaiter } from '../../model/lite/consume/light-pulls.ts'
 import { pullCodeOf } from './pull-response.ts'
 
 /** Writes the response to one pull from a lite topic or LMQ. */

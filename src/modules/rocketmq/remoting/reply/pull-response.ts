@@ -1,10 +1,10 @@
 import type { MqError } from '../../../../base/errors.ts'
-import type { Pull, PullStatus } from '../../model/pull/message-puller.ts'
-import type { PullResult, PullWaiter } from '../../model/pull/pulls.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
+import type { Pull, PullStatus } from '../../model/pull/message-puller.ts'
+import type { PullResult, PullWaiter } from '../../model/pull/pulls.ts'
 import { ascii, type Constant } from './ascii.ts'
 import { fieldName, ReplyHeader } from './reply-header.ts'
 

@@ -1,8 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '../../../../base/steps.ts'
-import { TopicAdmin } from '../../model/admin/topic-admin.ts'
-import { TestPops } from '../../test-kit/test-pops.ts'
 import { messagesOf } from '../../../../protocol/batch/batch-messages.ts'
 import { thinnedRecord } from '../../../../protocol/batch/batch-rewrite.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
@@ -11,6 +9,9 @@ import { decodeMessages } from '../../../../protocol/message/message-codec.ts'
 import { recordsIn } from '../../../../protocol/message/record-scan.ts'
 import { FIRST_LEVEL, type GroupFeatures } from '../../../../protocol/model/group-features.ts'
 import { topicConfig } from '../../../../protocol/model/topic-config.ts'
+import { TopicAdmin } from '../../model/admin/topic-admin.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
+import { TestPops } from '../../test-kit/test-pops.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 
 const FIELDS = { a: 'g', b: 'orders', c: 'TBW102', d: '4', e: '0', f: '0', g: '1', h: '0' }
@@ -72,7 +73,8 @@ describe('a topic with queue.type=BatchCQ', () => {
 
   it('filters, finds and retries single messages', async (t) => {
     const { send, test } = await opened(t)
-    const { messages, retry } = test.broker
+    const { messages } = test.broker
+    const { retry } = test.broker.feature(rocketmqModel)
     await send(['a', 'b', 'c'])
     const [held, ...others] = (await new TestPops(test, { expression: 'b' }).pop()) ?? []
     assert.deepEqual([held?.body, others], ['b', []])

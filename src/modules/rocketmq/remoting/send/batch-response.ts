@@ -1,5 +1,5 @@
-import type { BatchResult, BatchWaiter } from '../../model/send/batch-waiters.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
+import type { BatchResult, BatchWaiter } from '../../model/send/batch-waiters.ts'
 import { refuseSend, type SendResponseWriter } from './send-responses.ts'
 
 /** Maximum length of a message id, whose host may be IPv6, with the following comma. */

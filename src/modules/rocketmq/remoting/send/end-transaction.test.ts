@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { decodeMessage } from '../../../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../../../protocol/message/message-id.ts'
 import { SystemTopic } from '../../../../protocol/model/names.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { clientChannelOf } from '../clients/client-requests.ts'
 import type { ClientCalls } from '../clients/connections.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
@@ -23,8 +24,8 @@ const HALF = {
 }
 
 /** Opens a broker with a half message, and collects the requests to its producer. */
-async function withHalf(): Promise<{ test: BrokerFixture; checks: Check[]; offset: number }> {
-  const test = BrokerFixture.open({ settings: { transactionCheckMax: 1 } })
+async function withHalf(): Promise<{ test: ModuleFixture; checks: Check[]; offset: number }> {
+  const test = ModuleFixture.open({ settings: { transactionCheckMax: 1 } })
   const checks: Check[] = []
   const channels = {
     sendOneway: (connectionId: number, command: Check['command']) => checks.push({ connectionId, command }),
@@ -67,7 +68,7 @@ describe('requests about transactions', () => {
     assert.equal(await end({ commitOrRollback: '0' }), 0)
     assert.equal(await end({ commitOrRollback: '4' }), responseCodeOf('invalidParameter'))
     assert.equal(await end({ producerGroup: 'x' }), responseCodeOf('transactionRefused'))
-    assert.equal(test.broker.transactions.count, 1)
+    assert.equal(test.broker.feature(rocketmqModel).transactions.count, 1)
     await gateway.close()
   })
 

@@ -2,8 +2,6 @@ import { asChange, asTraffic, type Declarations } from '../../../../auth/request
 import { onCluster, toEndTransaction } from '../../../../auth/requests/rights.ts'
 import { MqError } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { EndRequest } from '../../model/transaction/half-messages.ts'
-import type { EndDone } from '../../model/transaction/transactions.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import type { HandlerFamily, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
@@ -11,6 +9,9 @@ import { parseOffsetMessageId } from '../../../../protocol/message/message-id.ts
 import { MessageSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import type { FastHandler } from '../../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../../remoting/response-code-of.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
+import type { EndRequest } from '../../model/transaction/half-messages.ts'
+import type { EndDone } from '../../model/transaction/transactions.ts'
 
 export const endTransactionRequests = {
   END_TRANSACTION: asTraffic(toEndTransaction, { atSlave: 'change' }),
@@ -18,7 +19,8 @@ export const endTransactionRequests = {
 } satisfies Declarations
 
 /** Requests of producers that end transactions (docs/protocol/requests.md#end-a-transaction). */
-export function endTransactionHandlers({ transactions }: Broker): Readonly<Record<number, FastHandler>> {
+export function endTransactionHandlers(broker: Broker): Readonly<Record<number, FastHandler>> {
+  const { transactions } = broker.feature(rocketmqModel)
   return {
     [RequestCode.END_TRANSACTION]: (connection, header) => {
       const { isOneway, opaque } = header
@@ -43,7 +45,8 @@ export function endTransactionHandlers({ transactions }: Broker): Readonly<Recor
 }
 
 /** Requests of admins that resume the checks of parked transactions. */
-export function transactionHandlers({ transactions }: Broker): HandlerFamily {
+export function transactionHandlers(broker: Broker): HandlerFamily {
+  const { transactions } = broker.feature(rocketmqModel)
   return {
     [RequestCode.RESUME_CHECK_HALF_MESSAGE]: (request) => {
       const { offset } = parseOffsetMessageId(request.text('msgId'))

@@ -5,6 +5,7 @@ import type { Broker } from '../../../../broker/broker.ts'
 import type { HandlerFamily } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { hostBytes } from '../../../../protocol/message/message-codec.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 
 export const recallRequests = {
   RECALL_MESSAGE: asTraffic(onTopic('topic', 'Pub'), { atSlave: 'change' }),
@@ -14,7 +15,7 @@ export const recallRequests = {
 export function recallHandlers(broker: Broker): HandlerFamily {
   return {
     [RequestCode.RECALL_MESSAGE]: async (request) => {
-      const msgId = await broker.recalls.recall({
+      const msgId = await broker.feature(rocketmqModel).recalls.recall({
         topic: request.text('topic'),
         handle: request.text('recallHandle'),
         producerGroup: request.optionalText('producerGroup') ?? '',

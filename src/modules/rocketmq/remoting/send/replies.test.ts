@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../../base/errors.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
 import type { Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { parseProperties } from '../../../../protocol/message/message-properties.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import type { ClientCalls } from '../clients/connections.ts'
 import { ask } from '../test-kit/test-request.ts'
 import { replyHandlers } from './replies.ts'
@@ -17,13 +17,13 @@ type Pushed = { connectionId: number; command: Parameters<ClientCalls['invoke']>
 
 /** A broker with one client that waits for replies, `client-2`. */
 class ReplyRun {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly pushed: Pushed[] = []
   /** Response code of the client, or the error if it does not respond. */
   response: number | MqError = 0
 
   constructor(storeReplyMessageEnable = true) {
-    this.test = BrokerFixture.open({ settings: { storeReplyMessageEnable } })
+    this.test = ModuleFixture.open({ settings: { storeReplyMessageEnable } })
     this.test.produce('askers', 2)
   }
 

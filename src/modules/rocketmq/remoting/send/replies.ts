@@ -3,8 +3,8 @@ import { toSend } from '../../../../auth/requests/rights.ts'
 import { messageOf } from '../../../../base/errors.ts'
 import { remoteOf } from '../../../../base/peer.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
 import type { AppendWaiter } from '../../../../broker/send/message-sender.ts'
+import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
 import type { HandlerFamily, Request, Response } from '../../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
@@ -15,6 +15,7 @@ import {
   propertiesText,
 } from '../../../../protocol/message/message-properties.ts'
 import { checkTopicToSend } from '../../../../protocol/model/names.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import type { ClientCalls } from '../clients/connections.ts'
 import { sendField, sendInteger } from './send-fields.ts'
 import { type SendResponseWriter, sendErrorFields } from './send-responses.ts'
@@ -90,7 +91,9 @@ function fill(message: IncomingMessage, request: Request, { sender, topics }: Br
  * Stores the reply.
  * @returns its position, once it is in the log
  */
-async function store({ host, sends }: Broker, message: IncomingMessage, request: Request): Promise<Place> {
+async function store(broker: Broker, message: IncomingMessage, request: Request): Promise<Place> {
+  const { host } = broker
+  const { sends } = broker.feature(rocketmqModel)
   const properties = Buffer.from(sendField(request, 'properties') ?? '')
   try {
     return await new Promise<Place>((resolve) => {

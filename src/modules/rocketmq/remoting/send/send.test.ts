@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { BATCH_COUNT_MAX } from '../../model/send/batch-check.ts'
 import { SerializeType } from '../../../../protocol/frame/frame.ts'
 import type { RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { decodeMessages } from '../../../../protocol/message/message-codec.ts'
+import { BATCH_COUNT_MAX } from '../../model/send/batch-check.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 
 const LONG = {

@@ -1,16 +1,17 @@
 import { asTraffic, type Declarations } from '../../../../auth/requests/declaration.ts'
 import { toSend } from '../../../../auth/requests/rights.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
+import type { AppendWaiter } from '../../../../broker/send/message-sender.ts'
 import { TopicPending } from '../../../../broker/tables/metadata/topic-pending.ts'
 import type { Topic } from '../../../../broker/tables/metadata/topic-table.ts'
-import type { AppendWaiter } from '../../../../broker/send/message-sender.ts'
+import { IncomingMessage } from '../../../../broker/topics/message/incoming-message.ts'
 import type { LedQueue } from '../../../../broker/topics/static/static-topic.ts'
 import { ClientVersion } from '../../../../protocol/frame/client-version.ts'
 import type { HeaderScan } from '../../../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../../../protocol/frame/request-code.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
 import type { FastHandler, RequestDispatcher } from '../../../../remoting/request-dispatcher.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
 import { logicalBatchWaiter, logicalWaiter } from '../static-topics/logical-send.ts'
 import { BatchResponse } from './batch-response.ts'
 import { ConnectionState } from './connection-state.ts'
@@ -86,7 +87,8 @@ class SendHandler {
   }
 
   readonly #batch: Send = (connection, header, bodyAt, bodyEnd) => {
-    const { batches, sender } = this.#broker
+    const { sender } = this.#broker
+    const { batches } = this.#broker.feature(rocketmqModel)
     const message = this.#begin(ConnectionState.of(connection, this.#writer), header)
     sender.properties.begin()
     this.#addHeaderProperties(header)
@@ -124,7 +126,8 @@ class SendHandler {
    * docs/protocol/requests.md#send.
    */
   #begin(peer: ConnectionState, header: HeaderScan): IncomingMessage {
-    const { mappings, sender, sends } = this.#broker
+    const { mappings, sender } = this.#broker
+    const { sends } = this.#broker.feature(rocketmqModel)
     const fields = this.#fields
     fields.begin(header)
     const topic = this.#topicOf(peer, header)
@@ -164,7 +167,7 @@ class SendHandler {
 
   #topicNamed(name: string): Topic {
     const fields = this.#fields
-    const topic = this.#broker.sends.topicFor(name, () => ({
+    const topic = this.#broker.feature(rocketmqModel).sends.topicFor(name, () => ({
       template: fields.text(sendFields.defaultTopic),
       queueNums: fields.integer(sendFields.defaultTopicQueueNums),
       isUnitMode: fields.boolean(sendFields.unitMode),

@@ -1,8 +1,5 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
 import type { Broker } from '../../../../broker/broker.ts'
-import type { Pull, PullRequest, PullStatus } from '../../model/pull/message-puller.ts'
-import type { PullResult } from '../../model/pull/pulls.ts'
-import type { LogicalOffsets } from '../../model/static-topics/logical-offsets.ts'
 import { type LedQueue, segmentAt } from '../../../../broker/topics/static/static-topic.ts'
 import type { ReadPermit } from '../../../../broker/topics/view/read-permit.ts'
 import { EMPTY_BODY } from '../../../../protocol/frame/remoting-command.ts'
@@ -14,6 +11,10 @@ import { PullSysFlag } from '../../../../protocol/message/sys-flag.ts'
 import { physicalOffset, type Segment } from '../../../../protocol/model/queue-mapping.ts'
 import { ExpressionType } from '../../../../protocol/model/subscription-data.ts'
 import type { RemotingConnection } from '../../../../remoting/remoting-connection.ts'
+import type { Pull, PullRequest, PullStatus } from '../../model/pull/message-puller.ts'
+import type { PullResult } from '../../model/pull/pulls.ts'
+import { rocketmqModel } from '../../model/rocketmq-model.ts'
+import type { LogicalOffsets } from '../../model/static-topics/logical-offsets.ts'
 import { PullResponse, pullCodeOf } from '../reply/pull-response.ts'
 import { numberOf, type RemoteBrokers } from './remote-brokers.ts'
 import { logicalResponse, type SegmentRead } from './segment-read.ts'
@@ -52,7 +53,8 @@ export class LogicalPulls {
 
   /** @throws MqError as `Pulls.pull` */
   pull(led: LedQueue, call: PullCall): void {
-    const { offsets, puller, pulls, role } = this.#broker
+    const { offsets, role } = this.#broker
+    const { puller, pulls } = this.#broker.feature(rocketmqModel)
     const { connection, opaque, permit, request, waitMs } = call
     const { queueId } = led.newest
     if (led.isUnmoved) {
@@ -102,7 +104,7 @@ export class LogicalPulls {
 
   #read(call: PullCall, onRead: (pull: Pull, read: SegmentRead) => void): void {
     const { connection, opaque, permit, request, waitMs } = call
-    this.#broker.pulls.pull(request, waitMs, {
+    this.#broker.feature(rocketmqModel).pulls.pull(request, waitMs, {
       peer: connection,
       permit,
       pulled: (pull, status, result) => onRead(pull, readOf(pull, status, result)),

@@ -1,7 +1,7 @@
-import type { BatchResult, BatchWaiter } from '../../model/send/batch-waiters.ts'
 import type { AppendWaiter } from '../../../../broker/send/message-sender.ts'
 import type { LedQueue } from '../../../../broker/topics/static/static-topic.ts'
 import { logicalOffset, type Segment } from '../../../../protocol/model/queue-mapping.ts'
+import type { BatchResult, BatchWaiter } from '../../model/send/batch-waiters.ts'
 
 /**
  * Reports the logical queue and offset of a message to `waiter`.

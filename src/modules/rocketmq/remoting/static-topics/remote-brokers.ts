@@ -1,6 +1,4 @@
 import { MqError, messageOf } from '../../../../base/errors.ts'
-import type { OtherBrokers } from '../../model/static-topics/logical-offsets.ts'
-import type { SegmentStore } from '../../model/static-topics/segment-store.ts'
 import type { Placements } from '../../../../cluster/placements.ts'
 import { decodeGroupList } from '../../../../protocol/body/topic-list.ts'
 import { EMPTY_BODY, type RemotingCommand } from '../../../../protocol/frame/remoting-command.ts'
@@ -9,6 +7,8 @@ import { ResponseCode } from '../../../../protocol/frame/response-code.ts'
 import { decodeMappedTopic, type QueueMapping } from '../../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../../protocol/model/topic-queue.ts'
 import type { RemotingClient } from '../../../../remoting/remoting-client.ts'
+import type { OtherBrokers } from '../../model/static-topics/logical-offsets.ts'
+import type { SegmentStore } from '../../model/static-topics/segment-store.ts'
 
 /** Same as the default of RocketMQ's forwardTimeout. */
 const FORWARD_MS = 3000

@@ -3,7 +3,6 @@ import type { Authority } from '../../../../auth/authority.ts'
 import { MemoryDisk } from '../../../../base/host/simulated/memory-disk.ts'
 import type { Connection, Listener } from '../../../../base/host.ts'
 import { AuditLog } from '../../../../broker/tables/audit/audit-log.ts'
-import { BrokerFixture } from '../../../../broker/test-kit/broker-fixture.ts'
 import { Cluster } from '../../../../cluster/cluster.ts'
 import { FrameReader, SerializeType } from '../../../../protocol/frame/frame.ts'
 import {
@@ -12,7 +11,9 @@ import {
   type RemotingCommand,
 } from '../../../../protocol/frame/remoting-command.ts'
 import { ConnectionBudget } from '../../../../transport/connection-budget.ts'
+import { ModuleFixture } from '../../../test-kit/module-fixture.ts'
 import { Sources } from '../guard/sources.ts'
+import { RequestTable } from '../requests.ts'
 import { RocketmqGateway } from '../rocketmq-gateway.ts'
 
 const HOST = '10.0.0.1'
@@ -37,14 +38,14 @@ interface Asked {
 
 /** The complete RocketMQ gateway of a test broker, on a simulated network and in virtual time. */
 export class TestGateway {
-  readonly test: BrokerFixture
+  readonly test: ModuleFixture
   readonly rocketmq: RocketmqGateway
   readonly #auditLog: AuditLog
   readonly #cluster: Cluster
   readonly #connections: TestConnection[] = []
   #listener: Listener | undefined
 
-  private constructor(test: BrokerFixture, authority: Authority | undefined) {
+  private constructor(test: ModuleFixture, authority: Authority | undefined, requests: RequestTable) {
     this.test = test
     this.#cluster = new Cluster(test.broker, { turn: test.turn })
     const budget = new ConnectionBudget(test.clock)
@@ -57,6 +58,7 @@ export class TestGateway {
       budget,
       cluster: this.#cluster,
       guard: {
+        requests,
         access: testAccess(test.broker, { auditLog: this.#auditLog, authority }),
         sources: new Sources(''),
         showsSetting: () => false,
@@ -65,12 +67,14 @@ export class TestGateway {
   }
 
   static async open(
-    options: Parameters<typeof BrokerFixture.open>[0] | BrokerFixture = {},
+    options: Parameters<typeof ModuleFixture.open>[0] | ModuleFixture = {},
     authority?: Authority,
+    requests = new RequestTable(),
   ): Promise<TestGateway> {
     const gateway = new TestGateway(
-      options instanceof BrokerFixture ? options : BrokerFixture.open(options),
+      options instanceof ModuleFixture ? options : ModuleFixture.open(options),
       authority,
+      requests,
     )
     const accept = (connection: Connection): void => gateway.rocketmq.accept(connection)
     gateway.#listener = await gateway.#within(
@@ -108,13 +112,13 @@ export class TestGateway {
 export class TestConnection {
   /** Requests from the broker. */
   readonly pushed: RemotingCommand[] = []
-  readonly #test: BrokerFixture
+  readonly #test: ModuleFixture
   readonly #connection: Connection
   readonly #reader = new FrameReader()
   readonly #responses = new Map<number, RemotingCommand>()
   #opaque = 0
 
-  constructor(test: BrokerFixture, connection: Connection) {
+  constructor(test: ModuleFixture, connection: Connection) {
     this.#test = test
     this.#connection = connection
     connection.start({

@@ -5,16 +5,17 @@ import type { MemoryKind } from '../../../../../base/heap-budget.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../../../base/work-slices.ts'
 import { firstFew } from '../../../../../base/written/first-few.ts'
 import type { WrittenFile } from '../../../../../base/written/text.ts'
-import type { Actor } from '../../../model/types/clients.ts'
-import type { Table } from '../../../model/types/table.ts'
 import type { FastJsonObject } from '../../../../../protocol/json/fastjson.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
+import type { Actor } from '../../../model/types/clients.ts'
 import {
   type DefinitionProblem,
   type DefinitionsReport,
   itemTitle,
   LISTED_PROBLEMS_MAX,
 } from '../../../model/types/definitions-report.ts'
+import type { Table } from '../../../model/types/table.ts'
 import { readJson, WatchedFields } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
@@ -132,8 +133,10 @@ export class DefinitionsImport {
       // 0.12.0 has imported it like that. A start must not uncover another policy, whose limits could drop stored messages
       (vhost, name, applyTo, isOperator) =>
         this.#importer.by === undefined &&
-        this.#target.broker.hosts.find(vhost)?.[isOperator ? 'operatorPolicies' : 'policies'].find(name)
-          ?.applyTo === applyTo,
+        this.#target.broker
+          .feature(amqpModel)
+          .hosts.find(vhost)
+          ?.[isOperator ? 'operatorPolicies' : 'policies'].find(name)?.applyTo === applyTo,
     )
     const files = [...given.map((file) => policies.rewritten(file)), policies.additions()]
     for (const wait of this.#importing(files)) if (wait) await this.#after(wait)
@@ -197,8 +200,9 @@ export class DefinitionsImport {
   #newBytesOf(section: Section, fields: JsonFields, named: ReadonlySet<unknown>): number {
     const { broker } = this.#target
     const vhost = this.#importer.vhost ?? fields.whole.vhost
-    const host = typeof vhost === 'string' ? broker.hosts.find(vhost) : undefined
-    const isCreated = typeof vhost === 'string' && named.has(vhost) && !broker.hostDirectory.has(vhost)
+    const host = typeof vhost === 'string' ? broker.feature(amqpModel).hosts.find(vhost) : undefined
+    const isCreated =
+      typeof vhost === 'string' && named.has(vhost) && !broker.feature(amqpModel).hostDirectory.has(vhost)
     if (section.isGlobal ? this.#importer.vhost !== undefined : !(host || isCreated)) return 0
     try {
       return section.newBytesOf?.({ ...this.#target, fields, host }) ?? 0
@@ -256,7 +260,10 @@ export class DefinitionsImport {
   /** @returns whether the item belongs to another group */
   #setAside({ isGlobal, name }: Section, { whole }: JsonFields): boolean {
     const vhost = this.#importer.vhost ?? whole.vhost
-    const group = !isGlobal && typeof vhost === 'string' && this.#target.broker.hostDirectory.elsewhere(vhost)
+    const group =
+      !isGlobal &&
+      typeof vhost === 'string' &&
+      this.#target.broker.feature(amqpModel).hostDirectory.elsewhere(vhost)
     if (!group) return false
     const lists = this.#foreign.get(group) ?? {}
     lists[name] ??= []
@@ -313,7 +320,7 @@ export class DefinitionsImport {
         fields,
         group,
         hostName,
-        host: () => this.#target.broker.hosts.get(hostName()),
+        host: () => this.#target.broker.feature(amqpModel).hosts.get(hostName()),
         users: this.#users,
         leftUsers: this.#leftUsers,
         version: this.#version,
@@ -328,12 +335,12 @@ export class DefinitionsImport {
   }
 
   #hasQueue({ whole: { name, vhost } }: JsonFields): boolean {
-    const host = this.#target.broker.hosts.find(this.#importer.vhost ?? String(vhost))
+    const host = this.#target.broker.feature(amqpModel).hosts.find(this.#importer.vhost ?? String(vhost))
     return host?.queues.find(String(name)) !== undefined
   }
 
   #existing(name: string | undefined): string {
-    if (name !== undefined && this.#target.broker.hostDirectory.has(name)) return name
+    if (name !== undefined && this.#target.broker.feature(amqpModel).hostDirectory.has(name)) return name
     if (name !== undefined) throw new MqError('notFound', `vhost ${name} not found`)
     throw new MqError(
       'invalidParameter',

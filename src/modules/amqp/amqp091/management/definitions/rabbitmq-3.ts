@@ -1,7 +1,8 @@
 // Definitions of RabbitMQ 3 mean something else under the rules of RabbitMQ 4, which TernMQ follows.
-import { isTable, type Table, type Value } from '../../../model/types/table.ts'
+
 import { type PolicyTarget, targetsOf } from '../../../model/rules/policy-list.ts'
 import { itemTitle } from '../../../model/types/definitions-report.ts'
+import { isTable, type Table, type Value } from '../../../model/types/table.ts'
 
 /** The lists of a file, by their names. Their items are not checked yet. */
 type Lists = ReadonlyMap<string, readonly Table[]>

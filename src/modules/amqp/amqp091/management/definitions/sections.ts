@@ -3,23 +3,19 @@ import { readPermission, readTopicPermission } from '../../../../../auth/host-gr
 import { permissionBytesOf, USER_BYTES } from '../../../../../auth/user-table.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import type { MemoryKind } from '../../../../../base/heap-budget.ts'
-import {
-  bindingBytesOf,
-  exchangeBytesOf,
-  HOST_BYTES,
-  policyBytesOf,
-} from '../../../model/estimates.ts'
-import type { Actor } from '../../../model/types/clients.ts'
-import type { Binding } from '../../../model/types/definitions.ts'
+import { queueBytesOf } from '../../../../../broker/queues/model/queue-state.ts'
+import { type JsonFields, readInteger } from '../../../../../protocol/json/json-fields.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
+import { bindingBytesOf, exchangeBytesOf, HOST_BYTES, policyBytesOf } from '../../../model/estimates.ts'
 import { QUORUM_DELIVERY_LIMIT } from '../../../model/rules/effective-rules.ts'
 import { inertSettings } from '../../../model/rules/inert-settings.ts'
 import type { PolicyTarget } from '../../../model/rules/policy-list.ts'
 import { completed } from '../../../model/rules/queue-arguments.ts'
 import { SETTINGS } from '../../../model/rules/settings.ts'
 import { storedText } from '../../../model/rules/value-checks.ts'
+import type { Actor } from '../../../model/types/clients.ts'
+import type { Binding } from '../../../model/types/definitions.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
-import { queueBytesOf } from '../../../../../broker/queues/model/queue-state.ts'
-import { type JsonFields, readInteger } from '../../../../../protocol/json/json-fields.ts'
 import { objectAt, tableAt, tagsOf, unwatchedAt } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import {
@@ -93,7 +89,8 @@ export const SECTIONS: readonly Section[] = [
     kind: 'vhost',
     isGlobal: true,
     take: takeHost,
-    newBytesOf: ({ broker, fields }) => (broker.hostDirectory.has(fields.text('name')) ? 0 : HOST_BYTES),
+    newBytesOf: ({ broker, fields }) =>
+      broker.feature(amqpModel).hostDirectory.has(fields.text('name')) ? 0 : HOST_BYTES,
   },
   {
     name: 'users',
@@ -170,7 +167,13 @@ function takeHost({ broker, fields, group, warn }: Item): unknown {
     ...storable(broker, readHost(fields), (what) => warn(`no effect: ${what}`)),
     ...(Object.keys(limits).length > 0 && { limits }),
   }
-  return broker.hostDirectory.put(name, () => settings, broker.hostDirectory.has(name) ? undefined : group)
+  return broker
+    .feature(amqpModel)
+    .hostDirectory.put(
+      name,
+      () => settings,
+      broker.feature(amqpModel).hostDirectory.has(name) ? undefined : group,
+    )
 }
 
 /** A warning below its feature level, because a failure would end the start of an upgraded broker. */
@@ -183,7 +186,7 @@ function takeDefaultLimit({ broker, fields, host, warn }: Item): unknown {
     )
   const lacksDeliveryLimit = value === -1
   if (broker.queues.allowsNewRules)
-    return broker.hostDirectory.put(host().name, () => ({ lacksDeliveryLimit }))
+    return broker.feature(amqpModel).hostDirectory.put(host().name, () => ({ lacksDeliveryLimit }))
   if (lacksDeliveryLimit)
     warn(
       `quorum queues drop a message after ${QUORUM_DELIVERY_LIMIT} returns. Run ternmq cluster upgrade, and import again`,
@@ -224,7 +227,9 @@ function takeParameter(item: Item): unknown {
   const component = fields.text('component')
   if (component === 'operator_policy') return takePolicy(item, 'operatorPolicies', objectAt(fields, 'value'))
   if (component === 'vhost-limits')
-    return broker.hostDirectory.put(host().name, () => ({ limits: limitsAt(fields, 'value') }))
+    return broker
+      .feature(amqpModel)
+      .hostDirectory.put(host().name, () => ({ limits: limitsAt(fields, 'value') }))
   throw unsupported(`parameters of ${component}`)
 }
 

@@ -3,8 +3,9 @@ import { readFile } from '../../../../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../../../../base/errors.ts'
 import type { Disk } from '../../../../../base/host.ts'
 import type { WrittenFile } from '../../../../../base/written/text.ts'
-import { OPERATOR } from '../../../model/types/clients.ts'
 import { DEFAULT_HOST } from '../../../../../protocol/catalogue/hosts.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
+import { OPERATOR } from '../../../model/types/clients.ts'
 import type { Target } from '../items/target.ts'
 import { importedDigest } from '../state/imported-digest.ts'
 import {
@@ -71,7 +72,9 @@ export class StartupImport {
     if (isOnce && last.get() === this.#digest) this.#files = undefined
     if (!this.#files) return
     // all shards read the same file, and the faster one must not get the hosts
-    const group = this.#hasPort() ? undefined : target.broker.hostDirectory.elsewhere(DEFAULT_HOST)
+    const group = this.#hasPort()
+      ? undefined
+      : target.broker.feature(amqpModel).hostDirectory.elsewhere(DEFAULT_HOST)
     const { problems, taken } = await new DefinitionsImport(target, {
       by: undefined,
       actor: OPERATOR,

@@ -9,10 +9,10 @@ import {
   type WrittenFile,
   writtenText,
 } from '../../../../../base/written/text.ts'
-import type { Table } from '../../../model/types/table.ts'
 import type { FastJson } from '../../../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import { exceededLimitOf } from '../../../../../protocol/json/json-shape.ts'
+import type { Table } from '../../../model/types/table.ts'
 
 /** Definitions of 32 MiB have about this many. */
 const VALUES_MAX = 2_000_000

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../../base/errors.ts'
-import type { MessageProperties } from '../../../model/types/message-format.ts'
-import { checkedTable } from '../../../model/rules/value-checks.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
+import { checkedTable } from '../../../model/rules/value-checks.ts'
+import type { MessageProperties } from '../../../model/types/message-format.ts'
 import { PROPERTIES, type Property } from '../../codec/properties.ts'
 import { tableAt } from './json-input.ts'
 

@@ -1,5 +1,6 @@
 // RabbitMQ's JSON for virtual hosts and their content. The API and definitions have the same fields.
 import type { Broker } from '../../../../../broker/broker.ts'
+import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import {
   type Binding,
   type ExchangeDefinition,
@@ -10,7 +11,6 @@ import {
 } from '../../../model/types/definitions.ts'
 import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
-import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import { objectAt, tableAt, tagsOf } from './json-input.ts'
 
 /** Some releases of RabbitMQ write the text `undefined` for a missing queue type. */

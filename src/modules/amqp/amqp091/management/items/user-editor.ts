@@ -14,6 +14,7 @@ import type { PasswordHashes } from '../../../../../auth/scram-credentials.ts'
 import { checkUsername, isHostUser } from '../../../../../auth/user.ts'
 import { deleteUser, type UserTables } from '../../../../../auth/user-entries.ts'
 import { MqError } from '../../../../../base/errors.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
 import type { Target } from './target.ts'
 import type { Credential, ShownUser } from './user-json.ts'
 
@@ -146,13 +147,14 @@ export class UserEditor {
     return {
       ...NO_GRANTS,
       tags: ['administrator'],
-      permissions: broker.hostDirectory.names().map(fullPermission),
+      permissions: broker.feature(amqpModel).hostDirectory.names().map(fullPermission),
     }
   }
 
   #existing(name: string, vhost?: string): HostGrants {
     const grants = this.#grantsOf(name)
-    if (grants && (vhost === undefined || this.#target.broker.hostDirectory.has(vhost))) return grants
+    if (grants && (vhost === undefined || this.#target.broker.feature(amqpModel).hostDirectory.has(vhost)))
+      return grants
     throw new MqError('invalidParameter', 'vhost_or_user_not_found')
   }
 

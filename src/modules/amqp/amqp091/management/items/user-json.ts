@@ -1,8 +1,8 @@
 import type { HostGrants } from '../../../../../auth/host-grants.ts'
 import { checkSaltedHash, SALTED_ALGORITHMS, type SaltedHash } from '../../../../../auth/salted-hash.ts'
 import { MqError } from '../../../../../base/errors.ts'
-import type { Table } from '../../../model/types/table.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
+import type { Table } from '../../../model/types/table.ts'
 
 const ALGORITHM_PREFIX = 'rabbit_password_hashing_'
 const MD5_TEXT_LENGTH = 28

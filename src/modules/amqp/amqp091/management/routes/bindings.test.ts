@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { VirtualClock } from '../../../../../base/host/simulated/virtual-clock.ts'
-import type { Binding } from '../../../model/types/definitions.ts'
 import { largestChange } from '../../../../../broker/test-kit/test-queues.ts'
+import type { Binding } from '../../../model/types/definitions.ts'
 import { findBinding } from './bindings.ts'
 
 it('searches one of very many bindings in slices', async () => {

@@ -1,16 +1,17 @@
 import type { AccessControl } from '../../../../../access/access-control.ts'
 import type { HostLogin } from '../../../../../access/host-login.ts'
-import { HostPermit } from '../../../model/access/host-permit.ts'
 import { topicAccess } from '../../../../../auth/accesses.ts'
 import type { HttpRequest } from '../../../../../base/http-server.ts'
 import { sizeText } from '../../../../../base/written/amounts.ts'
-import type { Broker } from '../../../../../broker/broker.ts'
-import type { Actor } from '../../../model/types/clients.ts'
-import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { nodeOf } from '../../../../../broker/admin/reports/node-figures.ts'
+import type { Broker } from '../../../../../broker/broker.ts'
 import { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import type { HttpConnection } from '../../../../../transport/http-connection.ts'
 import type { Management } from '../../../../contract/management.ts'
+import { HostPermit } from '../../../model/access/host-permit.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
+import type { Actor } from '../../../model/types/clients.ts'
+import type { VirtualHost } from '../../../model/virtual-host.ts'
 import { readJson, type WatchedFields } from '../items/json-input.ts'
 import type { Target } from '../items/target.ts'
 import { UserEditor } from '../items/user-editor.ts'
@@ -94,24 +95,31 @@ export class Call implements Actor {
   /** The name in the path, if any group has such a virtual host. */
   get hostName(): string {
     const name = this.name('vhost')
-    found(this.broker.hostDirectory.has(name))
+    found(this.broker.feature(amqpModel).hostDirectory.has(name))
     if (!this.sees({ name })) throw this.login.caller.deny('User not authorised to access virtual host')
     return name
   }
 
   /** The virtual host of the path. */
   get host(): VirtualHost {
-    return found(this.broker.hosts.find(this.hostName))
+    return found(this.broker.feature(amqpModel).hosts.find(this.hostName))
   }
 
   /** The virtual host of the path, or else all of this group that the user sees. */
   get hosts(): VirtualHost[] {
-    return this.names.has('vhost') ? [this.host] : this.broker.hosts.all().filter((host) => this.sees(host))
+    return this.names.has('vhost')
+      ? [this.host]
+      : this.broker
+          .feature(amqpModel)
+          .hosts.all()
+          .filter((host) => this.sees(host))
   }
 
   /** Like `hosts`, but a monitoring user gets all. */
   get monitoredHosts(): VirtualHost[] {
-    return this.hasRole('monitor') && !this.names.has('vhost') ? this.broker.hosts.all() : this.hosts
+    return this.hasRole('monitor') && !this.names.has('vhost')
+      ? this.broker.feature(amqpModel).hosts.all()
+      : this.hosts
   }
 
   get permit(): HostPermit {

@@ -1,12 +1,8 @@
 import { WorkSlices } from '../../../../../base/work-slices.ts'
-import { consumersOf, type ListedConsumer } from '../../../model/listing.ts'
-import type {
-  ChannelFacts,
-  ConnectionFacts,
-  HostConnection,
-} from '../../../model/types/clients.ts'
-import type { Table } from '../../../model/types/table.ts'
 import { mapped } from '../../../../../protocol/json/lazy-json.ts'
+import { consumersOf, type ListedConsumer } from '../../../model/listing.ts'
+import type { ChannelFacts, ConnectionFacts, HostConnection } from '../../../model/types/clients.ts'
+import type { Table } from '../../../model/types/table.ts'
 import type { Call } from './call.ts'
 import { listOfGroups, one } from './listing.ts'
 import { replyOfAny } from './other-groups.ts'

@@ -1,3 +1,4 @@
+import { amqpModel } from '../../../model/amqp-model.ts'
 import type { ExchangeDefinition } from '../../../model/types/definitions.ts'
 import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
@@ -37,7 +38,7 @@ export function exchangeOf(call: Call): ExchangeDefinition {
 
 function rowOf({ broker }: Call, { exchanges, name }: VirtualHost, exchange: ExchangeDefinition): Table {
   const { policy } = exchanges.policiesOf(exchange)
-  const counts = broker.hosts.traffic.of(exchange)
+  const counts = broker.feature(amqpModel).hosts.traffic.of(exchange)
   return {
     vhost: name,
     ...exchangeJson(exchange),

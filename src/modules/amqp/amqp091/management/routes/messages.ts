@@ -1,13 +1,14 @@
 import { isUtf8 } from 'node:buffer'
-import { publishOne } from '../../../model/access/host-publish.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import { Charge, DELIVERY_BYTES, lackOfMemory } from '../../../../../base/heap-budget.ts'
 import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { WRITTEN_BYTES_MAX } from '../../../../../base/written/text.ts'
-import { REFUSED, ROUTED, syncNeedOf } from '../../../model/types/outcome.ts'
 import type { Queue } from '../../../../../broker/queues/model/queue.ts'
 import type { QueueMessage } from '../../../../../broker/queues/model/queue-message.ts'
 import type { Delivery } from '../../../../../broker/queues/model/receiver.ts'
+import { publishOne } from '../../../model/access/host-publish.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
+import { REFUSED, ROUTED, syncNeedOf } from '../../../model/types/outcome.ts'
 import { objectAt } from '../items/json-input.ts'
 import { propertiesJson, readMessageProperties } from '../items/properties-json.ts'
 import type { Call } from './call.ts'
@@ -90,7 +91,9 @@ async function get(call: Call): Promise<HttpResponse> {
         exchange: message.exchange,
         routing_key: message.key,
         message_count: host.queues.statusOf(queue).ready,
-        properties: propertiesJson(broker.hosts.formats.of(message.format).propertiesOf(message)),
+        properties: propertiesJson(
+          broker.feature(amqpModel).hosts.formats.of(message.format).propertiesOf(message),
+        ),
         payload_bytes: message.bodyBytes,
       }
       rows.push({ fields: shown, payload: message.body.subarray(0, shownBytesMax) })
@@ -109,7 +112,8 @@ function take(
   queue: Queue,
   charge: Charge,
 ): Promise<{ message: QueueMessage; delivery: Delivery } | undefined> {
-  const { hosts, memory } = broker
+  const { memory } = broker
+  const { hosts } = broker.feature(amqpModel)
   const isRefused = (): boolean => charge.bytes === 0 && !memory.hasRoom('deliveries', 0)
   const refusal = (): MqError => new MqError('busy', lackOfMemory('deliveries'))
   if (isRefused()) return Promise.reject(refusal())

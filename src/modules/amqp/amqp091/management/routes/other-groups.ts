@@ -1,9 +1,11 @@
 // Repeats a request at the groups that have its virtual hosts. Each checks the user's password and address itself.
+
 import { MqError } from '../../../../../base/errors.ts'
 import type { Connection } from '../../../../../base/host.ts'
 import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { sizeText } from '../../../../../base/written/amounts.ts'
 import { discard, linkTo } from '../../../../contract/passed-clients.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
 import type { Call } from './call.ts'
 import { ApiError } from './responses.ts'
 
@@ -21,7 +23,7 @@ interface Reply extends HttpResponse {
 export function otherGroups(call: Call): string[] {
   if (call.names.has('vhost') || call.connection.isFromGroup) return []
   const isSeen = (name: string): boolean => call.monitors(name)
-  return [...call.broker.hostDirectory.others()].flatMap(([group, names]) =>
+  return [...call.broker.feature(amqpModel).hostDirectory.others()].flatMap(([group, names]) =>
     [...names].some(isSeen) ? group : [],
   )
 }

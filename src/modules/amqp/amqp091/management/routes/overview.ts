@@ -1,8 +1,9 @@
 import type { HttpResponse } from '../../../../../base/http-server.ts'
 import { RELEASE } from '../../../../../base/release.ts'
-import { isTable, type Table } from '../../../model/types/table.ts'
-import { EXCHANGE_TYPES } from '../../../model/routing/exchange-types.ts'
 import { nodeFiguresOf } from '../../../../../broker/admin/reports/node-figures.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
+import { EXCHANGE_TYPES } from '../../../model/routing/exchange-types.ts'
+import { isTable, type Table } from '../../../model/types/table.ts'
 import type { Call } from './call.ts'
 import { selected } from './connections.ts'
 import { list, one } from './listing.ts'
@@ -77,7 +78,9 @@ async function overview(call: Call): Promise<HttpResponse> {
   return one(call, (await otherParts<Table>(call)).reduce(sumOf, own))
 }
 
-function totalStats({ broker: { hosts, queues } }: Call): Table {
+function totalStats({ broker }: Call): Table {
+  const { queues } = broker
+  const { hosts } = broker.feature(amqpModel)
   const [{ traffic }, { totals }] = [hosts, queues]
   return {
     ...messageStats(totals, hosts.rates.total()),

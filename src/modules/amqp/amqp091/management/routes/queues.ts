@@ -1,7 +1,8 @@
+import type { Queue } from '../../../../../broker/queues/model/queue.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
 import { OPERATOR } from '../../../model/types/clients.ts'
 import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
-import type { Queue } from '../../../../../broker/queues/model/queue.ts'
 import { queueJson, readQueue } from '../items/topology-json.ts'
 import type { Call } from './call.ts'
 import { consumerRows } from './connections.ts'
@@ -62,7 +63,8 @@ function headReader(
   call: Call,
 ): ((host: VirtualHost, queue: Queue) => Promise<Table> | undefined) | undefined {
   if (call.flag('disable_stats') || call.query.get('columns')?.includes(HEAD_TIME) === false) return undefined
-  const { hosts, queues: engine } = call.broker
+  const { queues: engine } = call.broker
+  const { hosts } = call.broker.feature(amqpModel)
   const left = { ...HEAD_LIMITS }
   const read = async (queue: Queue): Promise<Table> => {
     const [{ message } = {}] = await engine.browse(queue, { skip: 0, countMax: 1, bytesMax: 1 })
@@ -102,6 +104,6 @@ function rowOf({ broker, node }: Call, { name, queues }: VirtualHost, queue: Que
     message_bytes: status.readyBytes + status.unackedBytes,
     message_bytes_ready: status.readyBytes,
     message_bytes_unacknowledged: status.unackedBytes,
-    message_stats: messageStats(status, broker.hosts.rates.of(queue)),
+    message_stats: messageStats(status, broker.feature(amqpModel).hosts.rates.of(queue)),
   }
 }

@@ -1,9 +1,9 @@
 import { WorkSlices } from '../../../../../base/work-slices.ts'
 import type { Broker } from '../../../../../broker/broker.ts'
-import type { Table } from '../../../model/types/table.ts'
-import type { Rates } from '../../../model/queue-rates.ts'
-import type { VirtualHost } from '../../../model/virtual-host.ts'
 import type { QueueStatus } from '../../../../../broker/queues/model/queue-counts.ts'
+import type { Rates } from '../../../model/queue-rates.ts'
+import type { Table } from '../../../model/types/table.ts'
+import type { VirtualHost } from '../../../model/virtual-host.ts'
 
 export type Backlog = Pick<QueueStatus, 'consumers' | 'deadLettersHeld' | 'ready' | 'unacked'>
 

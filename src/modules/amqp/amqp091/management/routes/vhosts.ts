@@ -1,10 +1,11 @@
 import { fullPermission } from '../../../../../auth/host-grants.ts'
 import { MqError } from '../../../../../base/errors.ts'
 import type { HttpResponse } from '../../../../../base/http-server.ts'
+import { nodeOf } from '../../../../../broker/admin/reports/node-figures.ts'
+import { amqpModel } from '../../../model/amqp-model.ts'
 import type { HostSettings } from '../../../model/types/definitions.ts'
 import type { Table } from '../../../model/types/table.ts'
 import type { VirtualHost } from '../../../model/virtual-host.ts'
-import { nodeOf } from '../../../../../broker/admin/reports/node-figures.ts'
 import { hostJson, OMITTED_HOST_SETTINGS, readHost, storable } from '../items/topology-json.ts'
 import type { Call } from './call.ts'
 import { list, one } from './listing.ts'
@@ -22,25 +23,25 @@ const sharedRoutes = [
     const group = fields.optionalText('broker')
     const given = storable(broker, readHost(fields), (what) => call.ignore(`the field ${what}`))
     const settings = { ...(group === undefined && OMITTED_HOST_SETTINGS), ...given }
-    const isNew = await broker.hostDirectory.put(name, () => settings, group)
+    const isNew = await broker.feature(amqpModel).hostDirectory.put(name, () => settings, group)
     if (isNew && !login.mayEnter(name)) users.permit(login.name, fullPermission(name))
     await users.commit('live')
     return created(isNew)
   }),
   route('DELETE vhosts/:vhost', 'administrator', async ({ broker, hostName }) => {
-    if (broker.hostDirectory.settingsOf(hostName)?.isProtected)
+    if (broker.feature(amqpModel).hostDirectory.settingsOf(hostName)?.isProtected)
       throw new ApiError(412, 'precondition_failed', `vhost ${hostName} is protected from deletion`)
-    await broker.hostDirectory.delete(hostName)
+    await broker.feature(amqpModel).hostDirectory.delete(hostName)
     return NO_CONTENT
   }),
   ...['POST', 'DELETE'].map((method) =>
     route(`${method} vhosts/:vhost/deletion/protection`, 'administrator', async ({ broker, hostName }) => {
-      await broker.hostDirectory.put(hostName, () => ({ isProtected: method === 'POST' }))
+      await broker.feature(amqpModel).hostDirectory.put(hostName, () => ({ isProtected: method === 'POST' }))
       return NO_CONTENT
     }),
   ),
   route('GET vhost-limits/:vhost?', 'management', (call) => {
-    const { hostDirectory } = call.broker
+    const { hostDirectory } = call.broker.feature(amqpModel)
     const names = call.names.has('vhost') ? [call.hostName] : hostDirectory.names()
     const rows = names.map((vhost) => ({ vhost, value: hostDirectory.settingsOf(vhost)?.limits ?? {} }))
     return list(
@@ -70,7 +71,7 @@ async function editLimits(
   { broker, hostName }: Call,
   edit: (before: Limits) => Limits,
 ): Promise<HttpResponse> {
-  await broker.hostDirectory.put(hostName, ({ limits }) => ({ limits: edit(limits) }))
+  await broker.feature(amqpModel).hostDirectory.put(hostName, ({ limits }) => ({ limits: edit(limits) }))
   return NO_CONTENT
 }
 
@@ -80,7 +81,7 @@ async function rowsOfGroup(call: Call, group: string): Promise<Table[]> {
     return await partOf(call, group)
   } catch (error) {
     if (!(error instanceof MqError)) throw error
-    const { hostDirectory } = call.broker
+    const { hostDirectory } = call.broker.feature(amqpModel)
     return [...(hostDirectory.others().get(group) ?? [])].flatMap((name) => {
       const settings = call.monitors(name) && hostDirectory.settingsOf(name)
       return settings

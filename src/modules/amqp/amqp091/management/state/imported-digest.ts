@@ -3,7 +3,7 @@ import type { BrokerFeature } from '../../../../../broker/tables/lifecycle/broke
 
 const DEFINITION_KIND = 20
 
-interface ImportedDigest extends BrokerFeature {
+export interface ImportedDigest extends BrokerFeature {
   get(): string | undefined
   set(digest: string): void
 }

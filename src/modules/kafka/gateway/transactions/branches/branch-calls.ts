@@ -1,7 +1,6 @@
 import { jsonCall } from '../../../../../protocol/catalogue/calls.ts'
 import type { JsonFields } from '../../../../../protocol/json/json-fields.ts'
 import type { TopicQueue } from '../../../../../protocol/model/topic-queue.ts'
-import type { LeaderParts } from '../../kafka-parts.ts'
 import { CallCode } from '../../../model/call-code.ts'
 import {
   type BranchName,
@@ -12,6 +11,7 @@ import {
   readProducer,
   readQueue,
 } from '../../../model/transaction-state.ts'
+import type { LeaderParts } from '../../kafka-parts.ts'
 
 /** Timeout of a call to another group. Clients repeat their requests. */
 export const CALL_MS = 5000

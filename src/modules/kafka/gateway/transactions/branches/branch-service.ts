@@ -1,6 +1,6 @@
 import type { Scope } from '../../../../../base/scope.ts'
-import type { LeaderParts } from '../../kafka-parts.ts'
 import { isUnsettled, type TransactionState } from '../../../model/transaction-state.ts'
+import type { LeaderParts } from '../../kafka-parts.ts'
 import {
   ASK,
   CALL_MS,

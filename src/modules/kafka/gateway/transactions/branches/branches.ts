@@ -1,5 +1,4 @@
 import { MqError } from '../../../../../base/errors.ts'
-import type { LeaderParts } from '../../kafka-parts.ts'
 import type { ProducerTransactions } from '../../../model/producer-transactions.ts'
 import {
   LOST,
@@ -8,6 +7,7 @@ import {
   type TransactionState,
   withOffsets,
 } from '../../../model/transaction-state.ts'
+import type { LeaderParts } from '../../kafka-parts.ts'
 import { minCopiesOf } from '../transaction-copies.ts'
 import {
   ASK,

@@ -1,7 +1,7 @@
 import { MqError } from '../../../../../base/errors.ts'
 import type { Broker } from '../../../../../broker/broker.ts'
-import type { SlaveQuorum } from '../../../../../broker/topics/replication/confirmations.ts'
 import type { AppendOutcome } from '../../../../../broker/send/message-sender.ts'
+import type { SlaveQuorum } from '../../../../../broker/topics/replication/confirmations.ts'
 
 const WAIT_MS_MAX = 4000
 

@@ -1,6 +1,5 @@
 import { MqError, messageOf } from '../../../../../base/errors.ts'
 import type { PeerCall } from '../../../../../protocol/peer/peer-call.ts'
-import type { LeaderParts } from '../../kafka-parts.ts'
 import type { KafkaState } from '../../../model/kafka-state.ts'
 import type { ProducerTransactions } from '../../../model/producer-transactions.ts'
 import {
@@ -9,6 +8,7 @@ import {
   type Participant,
   type TransactionState,
 } from '../../../model/transaction-state.ts'
+import type { LeaderParts } from '../../kafka-parts.ts'
 import {
   type Addition,
   type Break,

@@ -1,7 +1,6 @@
 import { MqError } from '../../../../../base/errors.ts'
 import { writeFastJson } from '../../../../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../../../../protocol/json/json-fields.ts'
-import type { LeaderParts } from '../../kafka-parts.ts'
 import type { ProducerTransactions } from '../../../model/producer-transactions.ts'
 import type { CargoRow, IdFilter, SlotCargo } from '../../../model/slot-cargo.ts'
 import {
@@ -11,6 +10,7 @@ import {
   TRANSACTION_TABLE,
   type TransactionState,
 } from '../../../model/transaction-state.ts'
+import type { LeaderParts } from '../../kafka-parts.ts'
 import { breakOf, isArriving, isIntact } from './branches.ts'
 import { whenDurable } from './durable.ts'
 import { participantsOf, statusOf } from './participants.ts'

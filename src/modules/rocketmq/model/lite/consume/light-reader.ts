@@ -1,7 +1,8 @@
 import { MqError } from '../../../../../base/errors.ts'
 import { firstIndexAsync } from '../../../../../base/first-index.ts'
 import { WorkSlices } from '../../../../../base/work-slices.ts'
-import { inLightQueue } from '../light-record.ts'
+import { whenReadable } from '../../../../../broker/topics/view/held-reads.ts'
+import type { ReadPermit } from '../../../../../broker/topics/view/read-permit.ts'
 import { PropertyScan } from '../../../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../../../protocol/message/record-scan.ts'
 import { LMQ_PREFIX, parseLightName } from '../../../../../protocol/model/lite-names.ts'
@@ -9,11 +10,10 @@ import { checkGroup } from '../../../../../protocol/model/names.ts'
 import { isReadable } from '../../../../../protocol/model/permission.ts'
 import { tagsHashOf } from '../../../../../store/consume-queue/tags-code.ts'
 import type { MessageFilter } from '../../../../../store/read/read-request.ts'
-import { whenReadable } from '../../../../../broker/topics/view/held-reads.ts'
-import type { ReadPermit } from '../../../../../broker/topics/view/read-permit.ts'
 import type { Place } from '../index/light-index.ts'
 import { type LightQueue, UNKNOWN } from '../index/light-queue.ts'
 import type { LiteParts } from '../index/lite-parts.ts'
+import { inLightQueue } from '../light-record.ts'
 
 /** A response ends with the message that reaches one of these limits. */
 export const RESPONSE = { countMax: 32, bytesMax: 256 * 1024 } as const
@@ -134,7 +134,7 @@ export class LightReader {
     const { counters, stats } = this.#parts
     counters.fetched++
     counters.userFetched++
-    stats.onFetched?.(topic, group, 1, bytes)
+    stats.chargePull(topic, group, 1, bytes)
     permit?.chargeRead(1, bytes)
   }
 }

@@ -1,10 +1,10 @@
 import { MqError } from '../../../../../base/errors.ts'
-import { PropertyName } from '../../../../../protocol/message/message-properties.ts'
-import { PropertyScan } from '../../../../../protocol/message/property-scan.ts'
-import { RecordScan } from '../../../../../protocol/message/record-scan.ts'
 import type { Topic } from '../../../../../broker/tables/metadata/topic-table.ts'
 import type { QueueView } from '../../../../../broker/topics/view/queue-view.ts'
 import type { RangeReader } from '../../../../../broker/topics/view/range-reader.ts'
+import { PropertyName } from '../../../../../protocol/message/message-properties.ts'
+import { PropertyScan } from '../../../../../protocol/message/property-scan.ts'
+import { RecordScan } from '../../../../../protocol/message/record-scan.ts'
 
 /** A message that belongs to light queues. */
 export interface Hit {

@@ -1,5 +1,5 @@
-import type { PopCheckPointBody } from '../../../../../protocol/body/pop-check-point.ts'
 import type { GroupTopicState } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
+import type { PopCheckPointBody } from '../../../../../protocol/body/pop-check-point.ts'
 
 /**
  * State of a message in a check point: open, settled in memory, or settled in the revive log as

@@ -1,10 +1,10 @@
 import { MqError, messageOf } from '../../../../../base/errors.ts'
 import type { Logger } from '../../../../../base/host.ts'
+import type { TopicTable } from '../../../../../broker/tables/metadata/topic-table.ts'
+import type { ConsumerOffsets } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
 import { decodePopAck, decodePopCheckPoint, PopTag } from '../../../../../protocol/body/pop-check-point.ts'
 import { SystemGroup } from '../../../../../protocol/model/names.ts'
 import type { Arrivals } from '../../../../../store/consume-queue/arrivals.ts'
-import type { TopicTable } from '../../../../../broker/tables/metadata/topic-table.ts'
-import type { ConsumerOffsets } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
 import type { InFlight } from './in-flight.ts'
 import type { ReviveLog, ReviveRecord } from './revive-log.ts'
 

@@ -1,5 +1,5 @@
-import type { PopRange } from '../../../../../protocol/body/consumer-offsets-body.ts'
 import type { GroupTopicState } from '../../../../../broker/topics/offsets/consumer-offsets.ts'
+import type { PopRange } from '../../../../../protocol/body/consumer-offsets-body.ts'
 import { PopCheckPoint, type PopPlace } from './check-point.ts'
 
 /** Messages that a pop found in a queue. */

@@ -1,13 +1,13 @@
+import type { CopyChanges } from '../../../../../broker/send/message-copier.ts'
+import { OF_EARLIER_FAILURE } from '../../../../../broker/topics/message/added-properties.ts'
+import { originalTopicOf } from '../../../../../broker/topics/retries/copy-origins.ts'
+import type { RetryOwners } from '../../../../../broker/topics/retries/retry-owners.ts'
 import { type DeadLetterCause, reasonProperties } from '../../../../../protocol/message/dead-letter-reason.ts'
 import { offsetMessageIdText } from '../../../../../protocol/message/message-id.ts'
 import { PropertyName } from '../../../../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../../../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../../../../protocol/message/record-scan.ts'
 import { isRetryTopic, poppedTopicOf } from '../../../../../protocol/model/names.ts'
-import { OF_EARLIER_FAILURE } from '../../../../../broker/topics/message/added-properties.ts'
-import { originalTopicOf } from '../../../../../broker/topics/retries/copy-origins.ts'
-import type { RetryOwners } from '../../../../../broker/topics/retries/retry-owners.ts'
-import type { CopyChanges } from '../../../../../broker/send/message-copier.ts'
 import type { PopCheckPoint } from './check-point.ts'
 
 const properties = new PropertyScan()

@@ -177,8 +177,7 @@ export class ReviveLog {
     )
     draft.propertiesEnd = draft.properties.length
     draft.tagsCode = javaHashCode(tag)
-    if (isUrgent && this.#store.refusal !== undefined) this.#store.appendEnding(draft, new RecordWaiter(done))
-    else this.#store.appendForPop(draft, new RecordWaiter(done), 0)
+    this.#store.append(draft, new RecordWaiter(done), 0, isUrgent ? 'ending' : 'consuming')
   }
 }
 

@@ -4,13 +4,15 @@ import { FaultyDisk } from '../../../../../base/host/simulated/faulty-disk.ts'
 import { SeededRandom } from '../../../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../../../base/host/simulated/virtual-clock.ts'
 import { runToEnd } from '../../../../../base/steps.ts'
+import { TEST_START_MS, testHost } from '../../../../../broker/test-kit/broker-fixture.ts'
+import { sortEarly } from '../../../../../broker/test-kit/test-reclaim.ts'
 import { fastJsonBytes } from '../../../../../protocol/json/fastjson-writer.ts'
 import { reviveTopicOf, SystemGroup } from '../../../../../protocol/model/names.ts'
 import type { CopyRule } from '../../../../../store/append/durability.ts'
 import { JOURNAL_FOLDER } from '../../../../../store/files/store-layout.ts'
-import { BrokerFixture, TEST_START_MS, testHost } from '../../../../../broker/test-kit/broker-fixture.ts'
+import { ModuleFixture } from '../../../../test-kit/module-fixture.ts'
 import { type TestHeld, TestPops } from '../../../test-kit/test-pops.ts'
-import { sortEarly } from '../../../../../broker/test-kit/test-reclaim.ts'
+import { rocketmqModel } from '../../rocketmq-model.ts'
 import { DurableTrims } from './durable-trims.ts'
 
 const JOURNALS = JOURNAL_FOLDER.pathIn('/store')
@@ -24,7 +26,7 @@ class Stage extends TestPops {
   readonly disk: FaultyDisk
 
   constructor(disk: FaultyDisk, clock: VirtualClock) {
-    super(BrokerFixture.open({ host: testHost(disk, clock), store: STORE }), { countMax: 1 })
+    super(ModuleFixture.open({ host: testHost(disk, clock), store: STORE }), { countMax: 1 })
     this.disk = disk
   }
 
@@ -93,7 +95,7 @@ class Stage extends TestPops {
   /** A slave connects and gets all tables, but becomes the master before the log arrives. */
   async promoted(disk: FaultyDisk): Promise<Stage> {
     const host = testHost(disk, this.test.clock)
-    const slave = BrokerFixture.open({ host, store: STORE, settings: { isSlave: true } })
+    const slave = ModuleFixture.open({ host, store: STORE, settings: { isSlave: true } })
     for (const [name, table] of this.test.broker.tableCopies.contents())
       runToEnd(
         slave.broker.tableCopies.prepare(name, Buffer.isBuffer(table) ? table : fastJsonBytes(table)),
@@ -147,7 +149,7 @@ it('a pop from very many queues does not pause while it has messages without a r
   const { request, test } = await Stage.open('', 'plenty')
   test.topic('wide', 2048)
   for (let queueId = 0; queueId < 2048; queueId += 128) await test.send({ topic: 'wide', queueId })
-  const { pops } = test.broker
+  const { pops } = test.broker.feature(rocketmqModel)
   const result = pops.pop(pops.popper.begin({ ...request, topic: 'wide', countMax: 32 }), () => undefined)
   assert.ok(result.count > 0 && result.count < 16 && result.restCount > 0, `${result.count} messages`)
   assert.equal(result.isUnfinished, false)
@@ -321,7 +323,7 @@ describe('pops on a nearly full disk', () => {
     const { broker, clock } = stage.test
     await stage.one()
     const results: boolean[] = []
-    broker.pops.acks.ack(await stage.one(), (isStored) => results.push(isStored))
+    broker.feature(rocketmqModel).pops.acks.ack(await stage.one(), (isStored) => results.push(isStored))
     await clock.advance(1000)
     assert.deepEqual(results, [])
     await clock.advanceUntil(() => results.length > 0, 2000)
@@ -336,7 +338,7 @@ describe('pops on a nearly full disk', () => {
     const results: boolean[] = []
     const message = await stage.one()
     for (let count = 0; count < 2; count++) {
-      stage.test.broker.pops.acks.ack(message, (isStored) => results.push(isStored))
+      stage.test.broker.feature(rocketmqModel).pops.acks.ack(message, (isStored) => results.push(isStored))
       await stage.test.clock.advance(3000)
     }
     assert.deepEqual(results, [false, false])
@@ -360,7 +362,7 @@ describe('pops on a nearly full disk', () => {
     )
     await clock.advance(12_000)
     const offsets = broker.offsets.of('billing', 'orders')
-    assert.deepEqual([broker.pops.heldCount(offsets, 0), offsets.get(0)], [0, 0])
+    assert.deepEqual([broker.feature(rocketmqModel).pops.heldCount(offsets, 0), offsets.get(0)], [0, 0])
     await clock.advance(5000)
     assert.equal(offsets.get(0), 1)
   })
@@ -415,7 +417,8 @@ describe('pops on a nearly full disk', () => {
       const held = [await stage.one()]
       const acked: string[] = []
       const pop = async () => held.push(...((await stage.pop({ countMax: pick([1, 2]) })) ?? []))
-      const isHeld = (message: TestHeld) => stage.test.broker.pops.acks.visibleMs(message) !== undefined
+      const isHeld = (message: TestHeld) =>
+        stage.test.broker.feature(rocketmqModel).pops.acks.visibleMs(message) !== undefined
       const steps = [
         pop,
         pop,

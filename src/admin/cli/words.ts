@@ -1,0 +1,42 @@
+/** Nouns of the command line with their descriptions. */
+export const coreNouns: Readonly<Record<string, string>> = {
+  topic: 'create, change, list and delete topics',
+  group: 'create, change and delete consumer groups, and show their lag',
+  message: 'send, find, browse and export messages',
+  offset: 'show, reset and copy the committed offsets of groups',
+  client: 'list connected producers and consumers, and close connections',
+  broker: 'manage running brokers: list, settings, statistics',
+  cluster: 'list clusters and their problems, and measure, watch and upgrade them',
+  namesrv: 'manage running NameServers: settings, keys, write permissions',
+  delay: 'list and count delayed messages that are not due yet',
+  transaction: 'list pending and parked transactions, and check them again',
+  dlq: 'list the dead letters of groups and send them again',
+  store: 'check, repair and restore stores',
+  acl: 'manage users and permissions (ACL 2.0)',
+  tls: 'create a certificate for a trial',
+  trace: 'show message traces of clients',
+  check: 'check a cluster from a monitoring system (Nagios plugins)',
+}
+
+/** Verbs without a noun with their descriptions. A test compares them with the verbs. */
+export const coreShortcuts: Readonly<Record<string, string>> = {
+  audit: 'check numbered messages for loss',
+  doctor: 'check a cluster, and show problems and what to do about them',
+  tail: 'print messages of a topic as they arrive, without a group',
+  top: 'show rates of brokers and their busiest topics until q or Ctrl+C',
+  export: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
+  diff: 'show what applying a file would change',
+  apply: 'change the topics, groups, users and permissions of brokers to those of a file',
+  bench: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
+}
+
+/** Global options with a value, which is skipped in the search for the noun. */
+const valueOptions: ReadonlySet<string> = new Set(['-n', '--namesrv', '--context'])
+
+/** Returns the noun or shortcut that a command line calls, also after `help`. */
+export function calledWord(argv: readonly string[]): string | undefined {
+  const words = argv.filter(
+    (word, index) => !word.startsWith('-') && !valueOptions.has(argv[index - 1] ?? ''),
+  )
+  return words[0] === 'help' ? words[1] : words[0]
+}

@@ -1,0 +1,72 @@
+import type { Deletions } from './admin/deletions.ts'
+import { Leftovers } from './admin/leftovers/leftovers.ts'
+import { systemNames } from './admin/system-names.ts'
+import { refuseLostPolicies } from './retention/lost-policies.ts'
+import type { RetentionParts } from './retention/retention-parts.ts'
+import type { StartOffsets } from './retention/start-offsets.ts'
+import { timeSwitches } from './retention/time-switches.ts'
+import type { TopicPolicies } from './retention/topic-policies.ts'
+import type { BrokerFeature } from './tables/lifecycle/broker-feature.ts'
+import type { StoredTable } from './tables/metadata/metadata.ts'
+import type { TierState } from './tables/tier/tier-state.ts'
+import { offsetsAhead } from './topics/offsets/offsets-ahead.ts'
+import type { TableCopies } from './topics/replication/table-copies.ts'
+
+type Parts = ConstructorParameters<typeof Leftovers>[0] &
+  Parameters<typeof offsetsAhead>[0] &
+  Parameters<typeof timeSwitches>[0] & {
+    readonly policies: TopicPolicies
+    readonly starts: StartOffsets
+    readonly retention: RetentionParts
+    readonly tableCopies: TableCopies
+  } & Record<'mappings' | 'offsetChanges' | 'alerts' | 'ownAlerts', StoredTable> &
+  Record<
+    'tierState' | 'closingQueues' | 'timers' | 'dedup' | 'lateReaders' | 'confirmations',
+    BrokerFeature
+  > &
+  Record<'history' | 'producers' | 'queues' | 'catalogue', BrokerFeature>
+
+/** The features of the core. Replicas get the tables in this order, and the hooks are called in it. */
+export function coreFeatures(broker: Parts): BrokerFeature[] {
+  const { clients, groups, offsets, policies, retention, topics } = broker
+  return [
+    {
+      tables: [topics, policies.table, broker.starts.table, broker.mappings, groups, offsets],
+      estimates: {
+        topics: () => topics.memoryBytes,
+        groups: () => groups.memoryBytes + offsets.memoryBytes,
+        consumers: () => clients.memoryBytes,
+      },
+      checkTables: () => refuseLostPolicies(broker.store, policies),
+    },
+    broker.tierState,
+    { tables: [broker.offsetChanges] },
+    new Leftovers(broker),
+    broker.tableCopies.feature,
+    retention.startMover,
+    retention.carrier,
+    offsetsAhead(broker),
+    timeSwitches(broker),
+    systemNames(broker),
+    broker.closingQueues,
+    broker.stats,
+    broker.timers,
+    broker.dedup,
+    broker.lateReaders,
+    broker.confirmations,
+    broker.history,
+    { tables: [broker.alerts, broker.ownAlerts] },
+    broker.producers,
+    broker.queues,
+    broker.catalogue,
+  ]
+}
+
+/** The features that follow those of all modules. */
+export function lastFeatures(broker: {
+  readonly deletions: Deletions
+  readonly tierState: TierState
+}): BrokerFeature[] {
+  // a new leader deletes topics when all others have started, and a slave that has its cut must have all other tables
+  return [broker.deletions, { tables: [broker.tierState.table] }]
+}

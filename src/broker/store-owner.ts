@@ -1,0 +1,69 @@
+import { lowestOf } from '../base/lists.ts'
+import type { Scope } from '../base/scope.ts'
+import type { Arrivals } from '../store/consume-queue/arrivals.ts'
+import type { StoreOwner } from '../store/store-owner.ts'
+import type { Deletions } from './admin/deletions.ts'
+import type { RetentionParts } from './retention/retention-parts.ts'
+import type { Role } from './role.ts'
+import type { TimerSchedule } from './send/timer/timer-schedule.ts'
+import type { BrokerFeature } from './tables/lifecycle/broker-feature.ts'
+import type { TierState } from './tables/tier/tier-state.ts'
+import type { Producers } from './topics/producers/producers.ts'
+import type { Replication } from './topics/replication/replication.ts'
+
+/** The parts of a broker that its store calls. */
+interface Parts {
+  readonly role: Role
+  readonly scope: Scope
+  readonly features: readonly BrokerFeature[]
+  readonly replication: Replication | undefined
+  readonly arrivals: Arrivals
+  readonly producers: Producers
+  readonly tierState: TierState
+  readonly timers: TimerSchedule
+  readonly retention: RetentionParts
+  readonly deletions: Deletions
+}
+
+/** Connects a store to its broker. */
+export function storeOwnerOf(broker: Parts): StoreOwner {
+  const { arrivals, deletions, producers, role, tierState } = broker
+  const { carrier, deletedUnread, holders, keeper } = broker.retention
+  return {
+    retentionRules: keeper,
+    holders,
+    arrived: arrivals.arrived,
+    marked: (queue, queueOffset) => producers.marks.marked(queue, queueOffset),
+    rolledBack: () => producers.marks.rolledBack(),
+    hasTieredGroup: () => tierState.hasTieredGroup,
+    async waitingFrom(minOffset, isForced) {
+      const end = Math.min(minOffset, await (isForced ? neededOnFullDisk : neededFrom)(broker, minOffset))
+      return keeper.canSort ? end : carrier.waitingFrom(end, isForced)
+    },
+    async deleted() {
+      // the offsets of a slave are behind those of its master
+      if (role.isSlave) return
+      await deletedUnread.check()
+      await deletions.abandoned.deleteExpired()
+    },
+  }
+}
+
+/** Returns the log offset of the first record that a feature or a replica still needs. */
+async function neededFrom(broker: Parts, minOffset: number): Promise<number> {
+  // a slave does not know which messages wait, so it keeps what its master has
+  if (broker.role.isSlave) return (await broker.replication?.masterLogStart?.()) ?? 0
+  const offsets = broker.features.map(async (feature) => feature.retainFrom?.(minOffset) ?? minOffset)
+  const retainedFrom = lowestOf(await Promise.all(offsets))
+  if (retainedFrom < minOffset && !broker.scope.isClosed)
+    broker.retention.startMover.expireAround(retainedFrom)
+  return Math.min(broker.replication?.neededFrom ?? minOffset, retainedFrom)
+}
+
+/** A full disk may have no space to store waiting messages again. Only durable timers must stay even then. */
+async function neededOnFullDisk(broker: Parts, minOffset: number): Promise<number> {
+  const { role, timers } = broker
+  if (!timers.usesDurable) return minOffset
+  if (role.isSlave) return neededFrom(broker, minOffset)
+  return timers.holdsDurable ? timers.retainFrom(minOffset) : minOffset
+}

@@ -1,0 +1,23 @@
+import type { KeyedTable } from '../metadata/keyed-table.ts'
+import type { BrokerFeature } from './broker-feature.ts'
+
+/** A table with password hashes by name. Backups and buckets encrypt the hashes with a key of the store. */
+export interface PasswordTable extends KeyedTable<string> {
+  /** Called after each change, also at a replica. */
+  onRevision: () => void
+  /** The names that have a hash. */
+  names(): Iterable<string>
+  /** Sets or deletes an entry, at any feature level. */
+  apply(name: string, value: { readonly text: string } | undefined): void
+  /** Returns an empty table of this format, whose changes have no effect. */
+  detached(): KeyedTable<string>
+}
+
+/** A feature with logins of its own. */
+export interface PasswordFeature extends BrokerFeature {
+  readonly passwords?: PasswordTable
+}
+
+export function passwordTablesOf(features: readonly PasswordFeature[]): PasswordTable[] {
+  return features.flatMap(({ passwords }) => passwords ?? [])
+}

@@ -1,0 +1,34 @@
+// the handlers check the permissions of the virtual host
+
+import { adminCalls } from '../../../auth/requests/admin-call.ts'
+import { asChange, asQuery } from '../../../auth/requests/declaration.ts'
+import { anyUser, onCluster } from '../../../auth/requests/rights.ts'
+
+const QUERY = asQuery(anyUser, { audit: 'lookups' })
+const CHANGE = asChange(anyUser)
+
+/** The requests of the tools about virtual hosts (docs/protocol/requests.md#virtual-hosts). */
+export const amqpCalls = adminCalls({
+  TERN_LIST_VHOSTS: [31_100, QUERY],
+  TERN_LOCATE_VHOST: [31_270, QUERY],
+  TERN_CREATE_VHOST: [31_101, CHANGE],
+  TERN_DELETE_VHOST: [31_102, CHANGE],
+  TERN_LIST_QUEUES: [31_103, QUERY],
+  TERN_GET_QUEUE: [31_104, QUERY],
+  TERN_GET_QUEUE_TREND: [31_049, asQuery(anyUser, { audit: 'lookups', atMember: 'own' })],
+  TERN_LIST_QUEUE_CONSUMERS: [31_105, QUERY],
+  TERN_CREATE_QUEUE: [31_106, CHANGE],
+  TERN_DELETE_QUEUE: [31_107, { ...CHANGE, deletedField: 'messages' }],
+  TERN_PURGE_QUEUE: [31_108, { ...CHANGE, deletedField: 'messages' }],
+  TERN_MOVE_QUEUE: [31_120, CHANGE],
+  TERN_BROWSE_QUEUE: [31_109, asQuery(anyUser, { audit: 'reads', atSlave: 'change' })],
+  TERN_PUBLISH: [31_110, asChange(anyUser, { hasLargeBody: true })],
+  TERN_LIST_EXCHANGES: [31_111, QUERY],
+  TERN_GET_EXCHANGE: [31_112, QUERY],
+  TERN_CREATE_EXCHANGE: [31_113, CHANGE],
+  TERN_DELETE_EXCHANGE: [31_114, CHANGE],
+  TERN_LIST_BINDINGS: [31_115, QUERY],
+  TERN_CREATE_BINDING: [31_116, CHANGE],
+  TERN_DELETE_BINDING: [31_117, CHANGE],
+  TERN_REPORT_QUEUES: [31_118, asQuery(onCluster('Get'))],
+})

@@ -1,0 +1,43 @@
+import type { AlertFeature } from '../../../alerts/reading.ts'
+import { boundTo } from '../../../base/metric.ts'
+import type { FeatureFactory } from '../../../broker/broker.ts'
+import type { MetricsFeature } from '../../../monitoring/metrics-feature.ts'
+import { amqpModel } from '../model/amqp-model.ts'
+import { queueCensus } from '../model/queue-census.ts'
+import type { QueueReport } from '../model/types/host-reports.ts'
+import { queueMetrics } from './queue-metrics.ts'
+import { queueReadings } from './queue-readings.ts'
+
+/** The metrics, history and alerts of the queues in virtual hosts. */
+export const amqpMonitor: FeatureFactory<MetricsFeature & AlertFeature> = {
+  name: 'amqp-monitor',
+  create(broker) {
+    const { hosts } = broker.feature(amqpModel)
+    /** The reading of the latest scrape, which RabbitMQ's series share. */
+    let queues: Promise<QueueReport> | undefined
+    const lastCensus = (): Promise<QueueReport> => {
+      queues ??= queueCensus(broker)
+      return queues
+    }
+    return {
+      metrics() {
+        queues = undefined
+        return boundTo(queueMetrics, {
+          broker,
+          get queues() {
+            return lastCensus()
+          },
+        })
+      },
+      async rabbitmqMetrics(server) {
+        const { metricsOfRabbitmq } = await import('./rabbitmq-metrics-code.ts')
+        return metricsOfRabbitmq(broker, { ...server, queues: await lastCensus() })
+      },
+      externalStatusOf(queue) {
+        const own = hosts.find(queue.shape.space)?.queues
+        return own?.typeOf(queue) === 'stream' ? own.statusOf(queue) : undefined
+      },
+      alertReadings: ({ alertBacklogMessages }) => queueReadings(broker, alertBacklogMessages),
+    }
+  },
+}

@@ -1,0 +1,43 @@
+import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
+import type { Report } from '../../../admin/doctor/report.ts'
+import { counted } from '../../../admin/output/rows.ts'
+import { masterReportOf } from '../../../admin/reports/master-report.ts'
+import type { Problem } from '../../../admin/reports/problem.ts'
+import type { ModuleTools } from '../../../admin/verb.ts'
+import type { QueueReport } from '../model/types/host-reports.ts'
+import { amqpCalls } from './calls.ts'
+import { queueProblems } from './queue-problems.ts'
+
+const ROWS_MAX = 10
+
+/** The other kinds are only warnings: queues for dead letters have no consumers on purpose. */
+const REMEDIES: Readonly<Partial<Record<Problem['kind'], string>>> = {
+  queuesDown: 'check the disk and the log of the broker, and start the replicas that can repair its store',
+  blockedPublishers: 'free disk space, or consume or purge large queues: ternmq queue list --sort bytes',
+  lostMessages: 'check the disk and the log of the broker. If the messages are needed, restore a backup',
+  recoveredMessages: 'look at them with ternmq queue browse, consume them, and delete the queue',
+}
+
+export const amqpTools: ModuleTools = {
+  problems: async (cluster, broker) => queueProblems(broker.brokerName, await queueReportOf(cluster, broker)),
+  checkMaster: checkQueues,
+  importFromUrl: async (context, input) =>
+    (await import('./rabbitmq/rabbitmq-import.ts')).importRabbitmq(context, input),
+}
+
+/** Reports nothing for a broker without queues. */
+async function checkQueues(cluster: Cluster, broker: BrokerAddress, report: Report): Promise<void> {
+  const found = await queueReportOf(cluster, broker)
+  const what = `queues of ${broker.brokerName}`
+  if (found?.queueCount)
+    report(
+      what,
+      `${counted(found.queueCount, 'queue')} with ${counted(found.ready + found.unacked, 'message')} and ${counted(found.consumers, 'consumer')}`,
+    )
+  for (const { finding, kind } of queueProblems(broker.brokerName, found).slice(0, ROWS_MAX))
+    report(what, kind in REMEDIES ? finding : `Warning: ${finding}`, REMEDIES[kind])
+}
+
+function queueReportOf(cluster: Cluster, broker: BrokerAddress): Promise<QueueReport | undefined> {
+  return masterReportOf(cluster, broker, amqpCalls.TERN_REPORT_QUEUES)
+}

@@ -1,0 +1,34 @@
+import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
+import type { Report } from '../../../admin/doctor/report.ts'
+import { CONSUMERS_WAIT, SEE_PENDING } from '../../../admin/groups/held-queues.ts'
+import { kafkaTransactionsAt } from '../../../admin/groups/kafka-transactions.ts'
+import { counted, spanText } from '../../../admin/output/rows.ts'
+import type { ModuleTools } from '../../../admin/verb.ts'
+import { shellWord } from '../../../base/written/shell-word.ts'
+import { PENDING_COUNT_MAX } from '../../../protocol/body/pending-messages.ts'
+
+/** Kafka's default of transaction.timeout.ms. */
+const USUAL_TRANSACTION_MS_MAX = 60_000
+
+export const kafkaTools: ModuleTools = { checkMaster: checkKafkaTransactions }
+
+/** Reports the oldest open transaction of a master, if it has any. They outlast the port for Kafka clients. */
+async function checkKafkaTransactions(
+  cluster: Cluster,
+  { address, brokerName }: BrokerAddress,
+  report: Report,
+): Promise<void> {
+  const { entries } = await kafkaTransactionsAt(cluster, address, { maxNum: PENDING_COUNT_MAX })
+  const [oldest] = entries
+  if (!oldest) return
+  const { ageMs, offset, queueId, timeoutMs, topic, transactionalId } = oldest
+  const queues = counted(new Set(entries.map((each) => `${each.topic} ${each.queueId}`)).size, 'queue')
+  const what = `Kafka transactions of ${brokerName}`
+  const finding = `are open in ${entries.length < PENDING_COUNT_MAX ? '' : 'at least '}${queues}, the oldest for ${spanText(ageMs)} at offset ${offset} in queue ${queueId} of ${topic}. ${CONSUMERS_WAIT} See ${SEE_PENDING}`
+  if (ageMs <= USUAL_TRANSACTION_MS_MAX) return report(what, finding)
+  const todo =
+    transactionalId === undefined || timeoutMs === undefined
+      ? 'check its producer'
+      : `check its producer, or wait for its timeout of ${spanText(timeoutMs)}. To abort it now, use kafka-transactions.sh forceTerminateTransaction --transactionalId ${shellWord(transactionalId)}`
+  report(what, finding, todo)
+}

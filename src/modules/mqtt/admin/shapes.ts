@@ -1,0 +1,57 @@
+import { count, objectOf, plain, text, time, yesOrNo } from '../../../dashboard/api/fields.ts'
+import { messageContent, pairs } from '../../amqp/admin/shapes.ts'
+
+/** The shapes of MQTT's sessions and messages. */
+export const sessionShapes = {
+  MqttStatus: objectOf({
+    ...plain(
+      count,
+      'sessions',
+      'connected',
+      'subscriptions',
+      'retained',
+      'retainedBytes',
+      'received',
+      'sent',
+    ),
+    ...pairs('drops', 'dropMap', 'messages that a subscriber did not get, by reason'),
+    ...pairs('refusals', 'refusalMap', 'refused publishes and wills, by reason'),
+    memoryBytes: count('estimated memory of sessions, subscriptions, wills and retained names'),
+    limitAgeMs: count('time since a limit has dropped or refused a message'),
+  }),
+  MqttSession: objectOf({
+    session: text('the client id'),
+    state: text('connected or offline'),
+    ...time('since', 'when it entered this state'),
+    ...plain(text, 'user', 'address', 'protocol', 'transport'),
+    ...plain(count, 'keepAliveSeconds', 'subscriptions', 'inFlight'),
+    expirySeconds: count('how long it outlasts its connection. Missing if it never expires'),
+    backlog: count('stored messages, also those in flight'),
+    bytes: count('of their bodies'),
+    dropped: count('since the last restart or leader change'),
+    hasWill: yesOrNo(),
+  }),
+  MqttSubscription: objectOf({
+    filter: text(),
+    qos: count(),
+    isNoLocal: yesOrNo(),
+    keepsRetain: yesOrNo('Retain As Published'),
+    identifier: count('0: none'),
+  }),
+  SharedSubscription: objectOf({ filter: text(), ...plain(count, 'members', 'connected', 'backlog') }),
+  Disconnection: objectOf({ wasConnected: yesOrNo() }),
+  RetainedBranch: objectOf({
+    topicName: text('with all levels above it'),
+    branch: text('the name, followed by a slash if there are messages below it'),
+    messages: count('at and below it'),
+    bodyBytes: count('of the message with this name, if there is one'),
+  }),
+  MqttMessage: objectOf({
+    ...time('received', 'when the broker received it'),
+    topicName: text(),
+    qos: count(),
+    isRetained: yesOrNo(),
+    ...messageContent,
+  }),
+  MqttPublish: objectOf({ isRouted: yesOrNo('whether it had a receiver') }),
+}

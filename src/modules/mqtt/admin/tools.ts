@@ -1,0 +1,31 @@
+import type { BrokerAddress, Cluster } from '../../../admin/cluster/cluster.ts'
+import type { Report } from '../../../admin/doctor/report.ts'
+import { counted } from '../../../admin/output/rows.ts'
+import { masterReportOf } from '../../../admin/reports/master-report.ts'
+import type { ModuleTools } from '../../../admin/verb.ts'
+import type { SessionsReport } from '../model/types/admin-reports.ts'
+import { sessionCalls } from './calls.ts'
+import { sessionProblems } from './session-problems.ts'
+
+export const mqttTools: ModuleTools = {
+  problems: async (cluster, broker) =>
+    sessionProblems(broker.brokerName, await sessionsReportOf(cluster, broker)),
+  checkMaster: checkSessions,
+}
+
+/** Drops are only a warning: one device that stays away can cause them. */
+async function checkSessions(cluster: Cluster, broker: BrokerAddress, report: Report): Promise<void> {
+  const found = await sessionsReportOf(cluster, broker)
+  const what = `MQTT sessions of ${broker.brokerName}`
+  if (found?.sessions || found?.retained)
+    report(
+      what,
+      `${counted(found.sessions, 'session')} (${found.connected} connected) and ${counted(found.retained, 'retained message')}`,
+    )
+  for (const { command, finding } of sessionProblems(broker.brokerName, found))
+    report(what, `Warning: ${finding} See ${command}`)
+}
+
+function sessionsReportOf(cluster: Cluster, broker: BrokerAddress): Promise<SessionsReport | undefined> {
+  return masterReportOf(cluster, broker, sessionCalls.TERN_REPORT_SESSIONS)
+}

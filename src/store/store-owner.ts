@@ -1,0 +1,41 @@
+import type { Steps } from '../base/steps.ts'
+import type { ConsumeQueue } from './consume-queue/consume-queue.ts'
+import type { Keeper } from './retention/keeper.ts'
+
+/** What a store asks of the broker that runs it. A tool that opens a store leaves out what it does not need. */
+export interface StoreOwner {
+  /** Default: all records expire with their log files. */
+  readonly retentionRules?: Keeper
+  readonly holders?: HolderSurvey
+  /** Returns the topics for which each start looks for the files of every queue. Called before the recovery. */
+  watchedTopics?(): Steps<ReadonlySet<string>>
+  /** Runs after the recovery, before retention and other periodic work begin. */
+  recovered?(): Steps
+  /** Called at most once per turn for each queue that has new messages and waiting consumers. */
+  arrived?(queue: ConsumeQueue): void
+  /**
+   * Called for each record with a `PRODUCER_MARK` that the recovery dispatches again, or that is copied from
+   * another log. The record may not be in its queue yet.
+   */
+  marked?(queue: ConsumeQueue, queueOffset: number): void
+  /** Called when a failed write has removed messages, after their producers were told. */
+  rolledBack?(): void
+  /**
+   * Called before log files are deleted.
+   * @param isForced whether a full disk needs their space
+   * @returns the log offset of the first message before `minOffset` that is still needed, or any later offset
+   */
+  waitingFrom?(minOffset: number, isForced: boolean): Promise<number>
+  /** Called after old messages were deleted. */
+  deleted?(): Promise<void>
+  /** Whether another replica has written to a bucket. */
+  hasTieredGroup?(): boolean
+}
+
+/** Finds out what fills the disk. The broker implements it. */
+export interface HolderSurvey {
+  /** Sentences that any client may see. Empty before the first `update`. */
+  readonly advice: string
+  /** @throws the disk's error */
+  update(): Promise<void>
+}
