@@ -7,7 +7,7 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
     'TERN_CHECK_GROUP_LIST',
   ],
   'test/e2e/audit-log.test.ts': ['TERN_GET_AUDIT_LOG', 'TERN_TEST_PERMISSION', 'TERN_GET_LEADER_CHANGES'],
-  'test/e2e/device-verbs.test.ts': [
+  'test/e2e/mqtt/device-verbs.test.ts': [
     'TERN_LIST_DEVICE_USERS',
     'TERN_SET_DEVICE_PASSWORD',
     'TERN_DELETE_DEVICE_USER',
@@ -20,7 +20,7 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
   'test/e2e/alerts.sweep.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
   'test/e2e/trends.test.ts': ['TERN_GET_TREND', 'TERN_GET_QUEUE_TREND'],
   'test/e2e/tier-reports.test.ts': ['TERN_CHECK_TIER'],
-  'test/e2e/lite-topics.test.ts': [
+  'test/e2e/rocketmq/lite-topics.test.ts': [
     'POP_LITE_MESSAGE',
     'LITE_SUBSCRIPTION_CTL',
     'NOTIFY_UNSUBSCRIBE_LITE',
@@ -33,7 +33,7 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
   ],
   'test/e2e/incident-verbs.test.ts': ['TERN_PURGE_TOPIC', 'TERN_PREVIEW_PURGE', 'TERN_CLOSE_CONNECTION'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
-  'test/e2e/mqtt-verbs.test.ts': [
+  'test/e2e/mqtt/mqtt-verbs.test.ts': [
     'TERN_REPORT_SESSIONS',
     'TERN_LIST_SESSIONS',
     'TERN_GET_SESSION',
@@ -47,8 +47,8 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
     'TERN_TAIL_FILTER',
     'TERN_PUBLISH_TO_SESSIONS',
   ],
-  'test/e2e/cluster-hosts.test.ts': ['TERN_ORDER_RELAY', 'TERN_RELAY_CLIENT'],
-  'test/e2e/queue-verbs.test.ts': [
+  'test/e2e/amqp/cluster-hosts.test.ts': ['TERN_ORDER_RELAY', 'TERN_RELAY_CLIENT'],
+  'test/e2e/amqp/queue-verbs.test.ts': [
     'TERN_LOCATE_VHOST',
     'TERN_LIST_VHOSTS',
     'TERN_CREATE_VHOST',
@@ -72,24 +72,24 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
     'TERN_REPORT_QUEUES',
   ],
   'test/e2e/reports.test.ts': ['TERN_REPORT_TOPICS', 'TERN_REPORT_GROUPS', 'TERN_COUNT_PARKED'],
-  'test/e2e/dialects.test.ts': ['TERN_GET_PROTOCOLS'],
-  'test/e2e/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],
-  'test/e2e/kafka-followers.test.ts': ['TERN_FORWARD_KAFKA_CALL'],
+  'test/e2e/kafka/dialects.test.ts': ['TERN_GET_PROTOCOLS'],
+  'test/e2e/kafka/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],
+  'test/e2e/kafka/kafka-followers.test.ts': ['TERN_FORWARD_KAFKA_CALL'],
   'src/modules/rocketmq/grpc/cluster/cluster-routes.test.ts': [
     'TERN_GET_GRPC_ROUTE',
     'TERN_FORWARD_GRPC_CALL',
   ],
-  'test/e2e/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
+  'test/e2e/rocketmq/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
   'test/simulation/raft/pending-deletion.test.ts': ['TERN_COUNT_PENDING', 'TERN_SKIP_RETRIES'],
-  'test/e2e/import.test.ts': [
+  'test/e2e/rocketmq/import.test.ts': [
     'TERN_BEGIN_IMPORT',
     'TERN_GET_IMPORT_PROGRESS',
     'TERN_IMPORT_MESSAGES',
     'TERN_IMPORT_DELAYS',
     'TERN_IMPORT_OFFSETS',
   ],
-  'test/e2e/import-kafka.test.ts': ['TERN_GET_COMMITTED_RANGES', 'TERN_READ_COMMITTED'],
-  'test/e2e/kafka-verbs.test.ts': ['TERN_LIST_KAFKA_TRANSACTIONS', 'TERN_GET_RECORD_KIND'],
+  'test/e2e/kafka/import-kafka.test.ts': ['TERN_GET_COMMITTED_RANGES', 'TERN_READ_COMMITTED'],
+  'test/e2e/kafka/kafka-verbs.test.ts': ['TERN_LIST_KAFKA_TRANSACTIONS', 'TERN_GET_RECORD_KIND'],
   'test/e2e/explain.test.ts': ['TERN_GET_MESSAGE_PROGRESS'],
   'src/client/producer/request-reply.test.ts': ['RECALL_MESSAGE'],
   'src/modules/rocketmq/remoting/admin/cold-read-requests.test.ts': [
@@ -206,7 +206,7 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
     'CLEAN_UNUSED_TOPIC',
     'GET_TOPIC_CONFIG',
   ],
-  'test/e2e/static-topics.test.ts': ['UPDATE_AND_CREATE_STATIC_TOPIC'],
+  'test/e2e/rocketmq/static-topics.test.ts': ['UPDATE_AND_CREATE_STATIC_TOPIC'],
   'src/modules/rocketmq/remoting/send/end-transaction.test.ts': [
     'END_TRANSACTION',
     'CHECK_TRANSACTION_STATE',
@@ -256,7 +256,7 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
     'AUTH_GET_ACL',
     'AUTH_LIST_ACL',
   ],
-  'test/e2e/hostile-input.test.ts': ['QUERY_CONSUMER_OFFSET', 'CHECK_CLIENT_CONFIG'],
+  'test/e2e/rocketmq/hostile-input.test.ts': ['QUERY_CONSUMER_OFFSET', 'CHECK_CLIENT_CONFIG'],
   'test/e2e/raft-hand-over.test.ts': ['TERN_TRANSFER_LEADER'],
   'test/e2e/catalogue.test.ts': [
     'TERN_GET_CATALOGUE_STATUS',
@@ -277,9 +277,9 @@ const codesByTest: Readonly<Record<string, readonly string[]>> = {
     'TERN_RESOLVE_DISPUTES',
     'TERN_SET_KEEPER',
   ],
-  'test/e2e/kafka-cluster.test.ts': ['TERN_CALL_GROUP', 'TERN_RAISE_CATALOGUE_LEVEL'],
+  'test/e2e/kafka/kafka-cluster.test.ts': ['TERN_CALL_GROUP', 'TERN_RAISE_CATALOGUE_LEVEL'],
   'test/e2e/spread-topic-tools.test.ts': ['TERN_GET_PARTITIONS'],
-  'test/e2e/cross-groups.test.ts': ['TERN_POLL_FEEDS', 'TERN_STORE_COPIES'],
+  'test/e2e/bridge/cross-groups.test.ts': ['TERN_POLL_FEEDS', 'TERN_STORE_COPIES'],
   'test/e2e/drain-group.test.ts': [
     'TERN_GET_DRAIN_OBSTACLES',
     'TERN_GET_READERS',

@@ -14,8 +14,8 @@ const TESTS = [
   'test/e2e/bridge/amqp-topics.test.ts',
   'test/e2e/amqp/jms-ports.test.ts',
   'test/e2e/mqtt/wills.test.ts',
-  'test/e2e/queue-verbs.test.ts',
-  'test/e2e/retry.test.ts',
+  'test/e2e/amqp/queue-verbs.test.ts',
+  'test/e2e/rocketmq/retry.test.ts',
   'test/reference-docs.test.ts',
 ]
 
@@ -34,7 +34,7 @@ describe('the tests of a change', () => {
     'src/modules/bridge': ['test/e2e/bridge/amqp-topics.test.ts'],
     'src/modules/rocketmq/remoting/send.ts': ['src/modules/rocketmq/model/retry/retry.test.ts'],
     'src/modules/mqtt/module.ts': ['src/modules/mqtt/model/wills.test.ts', 'test/e2e/mqtt/wills.test.ts'],
-    'src/admin/verbs/queue.ts': ['src/admin/table.test.ts', 'test/e2e/queue-verbs.test.ts'],
+    'src/admin/verbs/queue.ts': ['src/admin/table.test.ts', 'test/e2e/amqp/queue-verbs.test.ts'],
     'src/modules/amqp/amqp091/README.md': ['test/reference-docs.test.ts'],
     'test/e2e/mqtt/client.ts': ['test/e2e/mqtt/wills.test.ts'],
     'bench/soak/probe.ts': ['bench/soak/result.test.ts'],
@@ -55,11 +55,14 @@ describe('the tests of a change', () => {
   })
 
   it('include the sweeps of a changed test file, and each reason once', () => {
-    const choices = chooseTests(['test/e2e/retry.test.ts', 'src/admin/a.ts', 'src/admin/b.ts'], TESTS)
+    const choices = chooseTests(
+      ['test/e2e/rocketmq/retry.test.ts', 'src/admin/a.ts', 'src/admin/b.ts'],
+      TESTS,
+    )
     assert.deepEqual(
       choices.map(({ files, hasSweeps = false }) => [files[0], hasSweeps]),
       [
-        ['test/e2e/retry.test.ts', true],
+        ['test/e2e/rocketmq/retry.test.ts', true],
         ['src/admin/table.test.ts', false],
         ['test/reference-docs.test.ts', false],
       ],

@@ -13,7 +13,7 @@ const STEPS = [
   ['session delete lamp --yes --if-exists', /"isMissing":true/],
 ]
 
-/** test/e2e/mqtt-verbs.test.ts runs these with clients. */
+/** test/e2e/mqtt/mqtt-verbs.test.ts runs these with clients. */
 const FAILURES = [
   ['session show lamp', /does not exist/],
   ['session subscriptions lamp', /does not exist/],

@@ -280,13 +280,13 @@ describe('the rights to requests', () => {
       'GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST',
       'GET_TOPICS_BY_CLUSTER',
       'GET_UNIT_TOPIC_LIST',
-      // test/e2e/mqtt-verbs.test.ts proves that their handlers check each topic name
+      // test/e2e/mqtt/mqtt-verbs.test.ts proves that their handlers check each topic name
       'TERN_LIST_RETAINED_BRANCHES',
       'TERN_LIST_RETAINED',
       'TERN_DELETE_RETAINED',
       'TERN_TAIL_FILTER',
       'TERN_PUBLISH_TO_SESSIONS',
-      // test/e2e/queue-verbs.test.ts proves that each of their handlers checks the virtual host
+      // test/e2e/amqp/queue-verbs.test.ts proves that each of their handlers checks the virtual host
       ...Object.keys(amqpCalls).filter((name) => name !== 'TERN_REPORT_QUEUES'),
     ]
     for (const [name, code] of Object.entries(ALL_CODES)) {
